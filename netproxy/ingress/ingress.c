@@ -2,7 +2,7 @@
  * at most every INGRESS_SETTLE_MS.
  *
  *   changed ──▶ settle ──▶ pass ──▶ engine: update, if only rules, pods or servers' certificates changed
- *                                           load, for other changes, or if slots ran out
+ *                                           load, for other changes
  *
  * A pass reads all Ingresses, and the Services and EndpointSlices that they refer to. Changes of other objects start
  * no pass. If HAProxy rejects a load, passes check parts of a snapshot (quarantine.h) until it can be loaded.
@@ -77,7 +77,7 @@ struct ingress {
     bool addresses_given;
     size_t rank;      /* the number of nodes before this one */
     struct buf frame; /* the loaded main file without backends; empty: the next pass loads */
-    struct slots slots;
+    struct servers servers;
     struct route_map table;                                    /* as HAProxy has it */
     struct route_map guards;                                   /* from the last complete pass over the caches */
     struct route_map sent_guards;                              /* as HAProxy has them; empty: they are unknown */
@@ -153,10 +153,10 @@ static void report(struct ingress *n, const struct pass *p)
 
 /* --- loading and updating HAProxy --- */
 
-static void add_changing_files(const struct pass *p, const struct route_map *guards, const struct slots *slots,
+static void add_changing_files(const struct pass *p, const struct route_map *guards, const struct servers *servers,
                                struct map *ret)
 {
-    config_main(&p->model, &p->gateways, p->config, slots, files_add(ret, SLICE(CONFIG_MAIN)));
+    config_main(&p->model, &p->gateways, p->config, servers, files_add(ret, SLICE(CONFIG_MAIN)));
     route_map_print(&p->model.table, files_add(ret, SLICE(ROUTE_MAP_FILE)));
     route_map_print(guards, files_add(ret, SLICE(GUARD_MAP_FILE)));
 }
@@ -167,38 +167,40 @@ static void load(struct ingress *n, struct pass *p)
     n->ahead = GUARDS_UNSENT;
     loop_timer_start(&n->env->loop, &n->rest, INGRESS_LOAD_REST_MS);
     buf_append_slice(&n->frame, buf_slice(&p->frame));
-    slots_lay(&n->slots, &p->model.backends);
+    servers_lay(&n->servers, &p->model.backends);
     certificate_lists_lay(&n->lists, &p->files);
-    add_changing_files(p, &n->guards, &n->slots, &p->files);
+    add_changing_files(p, &n->guards, &n->servers, &p->files);
     route_map_move(&p->model.table, &n->table);
     engine_load(n->engine, &p->files);
 }
 
 static void check(struct ingress *n, struct pass *p)
 {
-    struct slots slots = {.rows = {.entries = NULL}};
-    slots_lay(&slots, &p->model.backends);
-    add_changing_files(p, &p->model.guards, &slots, &p->files);
+    struct servers servers = {.rows = {.entries = NULL}};
+    servers_lay(&servers, &p->model.backends);
+    add_changing_files(p, &p->model.guards, &servers, &p->files);
     engine_check(n->engine, &p->files);
-    slots_release(&slots);
+    servers_release(&servers);
 }
 
-static bool is_accepted(struct slice response)
+static bool is_confirmed(void *arg, struct slice line, struct slice response)
 {
-    return slots_accepted(response) || certificate_lists_accepted(response);
+    return certificate_lists_confirms(&((struct ingress *)arg)->lists, line, response);
 }
 
-/* False: the change needs a load. Certificates and servers change before the rules that lead to them. */
+/* False: the change needs a load. Certificates and new servers come before the rules that lead to them, and former
+ * servers go after those. */
 static bool update(struct ingress *n, struct pass *p)
 {
     struct buf commands = {0}, others = {0};
     bool is_possible =
         certificate_lists_change(&n->lists, engine_files(n->engine), &p->files, n->config.directory, &commands) &&
-        slots_change(&n->slots, &p->model.backends, &others);
+        servers_enable(&n->servers, &p->model.backends, &others);
     const bool has_certificates = commands.size > 0;
     if (is_possible) {
         route_map_changes(GUARD_MAP_FILE, &n->sent_guards, &n->guards, &others);
         route_map_changes(ROUTE_MAP_FILE, &n->table, &p->model.table, &others);
+        is_possible = servers_disable(&n->servers, &p->model.backends, &others);
     }
     buf_append_slice(&commands, buf_slice(&others));
     is_possible &= commands.size <= COMMAND_BYTES_MAX;
@@ -206,9 +208,9 @@ static bool update(struct ingress *n, struct pass *p)
         n->reports++;
         if (!has_certificates)
             files_release(&p->files);
-        add_changing_files(p, &n->guards, &n->slots, &p->files);
+        add_changing_files(p, &n->guards, &n->servers, &p->files);
         route_map_move(&p->model.table, &n->table);
-        engine_update(n->engine, buf_slice(&commands), &p->files, has_certificates, is_accepted);
+        engine_update(n->engine, buf_slice(&commands), &p->files, has_certificates);
     }
     buf_release(&commands);
     buf_release(&others);
@@ -229,7 +231,7 @@ static bool send_guards(struct ingress *n)
     n->ahead = GUARDS_SENDING;
     buf_reset(&n->frame); /* only a load removes the entries that are left over */
     route_map_print(&n->guards, files_add(&files, SLICE(GUARD_MAP_FILE)));
-    engine_update(n->engine, buf_slice(&commands), &files, false, slots_accepted);
+    engine_update(n->engine, buf_slice(&commands), &files, false);
     buf_release(&commands);
     return true;
 }
@@ -242,7 +244,7 @@ static void apply(struct ingress *n, struct pass *p)
     if (slice_equal(buf_slice(&p->frame), buf_slice(&n->frame)) && update(n, p))
         return;
 
-    buf_reset(&n->frame); /* HAProxy has not received the new slots */
+    buf_reset(&n->frame); /* HAProxy has not received the new servers */
     if (!(may_load && n->ahead == GUARDS_SENT) && send_guards(n))
         return;
     if (may_load)
@@ -733,7 +735,7 @@ static void free_all(struct ingress *n)
         mem_free((void *)(uintptr_t)texts[i]);
     certificates_release(&n->certificates);
     quarantine_release(&n->quarantine);
-    slots_release(&n->slots);
+    servers_release(&n->servers);
     route_map_release(&n->table);
     route_map_release(&n->guards);
     route_map_release(&n->sent_guards);
@@ -778,6 +780,7 @@ int ingress_new(struct env *env, const struct ingress_options *o, struct ingress
                                                     .directory = n->config.directory,
                                                     .main_file = CONFIG_MAIN,
                                                     .socket = CONFIG_SOCKET,
+                                                    .confirms = is_confirmed,
                                                     .done = engine_done,
                                                     .resumed = engine_resumed,
                                                     .died = engine_died,

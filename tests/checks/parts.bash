@@ -194,6 +194,7 @@ group_kubelet() {
 
 group_network() {
     repeats ingress_differential
+    repeats ingress_churn
     single tested waits 15 "the same DNS responses as CoreDNS" tests/differential/dns
 }
 

@@ -83,7 +83,7 @@ static void ingress_text_make(const struct json *list, const char *directory, st
                                            .secret = "0123456789abcdef0123456789abcdef0"};
     struct json_doc *d = json_doc_new();
     struct ingress_objects objects = {0};
-    struct slots slots = {0};
+    struct servers servers = {0};
     struct json *class = NULL;
     struct model m;
     struct gateways g;
@@ -113,12 +113,12 @@ static void ingress_text_make(const struct json *list, const char *directory, st
     gateways_make(&in, &m, &g);
     sites_make(&m, &g);
     *ret = (struct ingress_text){.route_count = m.route_count, .match_count = g.match_count};
-    slots_lay(&slots, &m.backends);
-    config_main(&m, &g, &options, &slots, &ret->main);
+    servers_lay(&servers, &m.backends);
+    config_main(&m, &g, &options, &servers, &ret->main);
     config_files(&m, &g, &ret->files);
     route_map_print(&m.table, &ret->table);
     route_map_print(&m.guards, &ret->guards);
-    slots_release(&slots);
+    servers_release(&servers);
     gateways_release(&g);
     model_release(&m);
     map_release(&objects.services);
@@ -149,11 +149,10 @@ static const char *const main_lines[] = {
     "    cookie keelson.server insert indirect dynamic",
     "    dynamic-cookie-key $",
     "    default-server *",
-    "    http-request set-dst-port int(0)",
     "    timeout $ $",
     "    retries $",
     "    retry-on *",
-    "    server $ &",
+    "    server & &",
     "    server $ 0.0.0.0:1 disabled",
     "    user $ password ^",
 };
@@ -180,8 +179,8 @@ static bool line_matches(struct slice line, const char *pattern)
 {
     for (; *pattern != '\0'; pattern++) {
         const size_t n = *pattern == '$'   ? run_of(line, NAME_BYTES)
-                         : *pattern == '&' ? run_of(line, "0123456789abcdefABCDEF.:[]+")
-                         : *pattern == '*' ? run_of(line, NAME_BYTES " ()@")
+                         : *pattern == '&' ? run_of(line, "0123456789abcdefABCDEF.:[]")
+                         : *pattern == '*' ? run_of(line, NAME_BYTES " ()/")
                          : *pattern == '^' ? run_of(line, NAME_BYTES "/$=")
                                            : line.size > 0 && line.data[0] == *pattern;
         if (n == 0)
@@ -211,9 +210,10 @@ static bool are_server_options(struct slice line)
 {
     for (struct slice word; (word = slice_cut(&line, ' ')).size > 0 || line.size > 0;) {
         char *padded = mem_printf(" %.*s ", SLICE_ARGS(word));
-        const bool is_known = strstr("  default-server ssl verify none required ca-file @system-ca sni var(txn.host) "
-                                     "crt alpn h2 proto send-proxy send-proxy-v2 port 1 ",
-                                     padded) != NULL;
+        const bool is_known =
+            strstr("  default-server ssl verify none required ca-file /etc/ssl/certs sni var(txn.host) "
+                   "crt alpn h2 proto send-proxy send-proxy-v2 ws h1 ",
+                   padded) != NULL;
         mem_free(padded);
         if (!is_known && !line_matches(word, "str($)") && !(word.size == 68 && slice_has_suffix(word, SLICE(".pem"))))
             return false;

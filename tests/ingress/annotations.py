@@ -112,7 +112,7 @@ def objects():
         secret("users", {"auth": read("htpasswd")}),
         secret("map", {"ann": "{PLAIN}sesame"}),
         thing("v1", "ConfigMap", "headers", data={"X-From": "map"}),
-        ingress("paths", "/=one /im=two P:/pre=two E:/pre/exact=three /dir/=three"),
+        ingress("paths", "/=one /im=two P:/pre=two E:/pre/exact=three /dir/=three E:/docs/=three E:/pre/=three"),
         ingress("regex", r"/=one /a/[a-z]{3}=two /a/bar=three /pics/.*\.png$=three /x(?!y)=two", use_regex="true"),
         ingress("rewrite", "/app(/|$)(.*)=one /opt(/x)?/(.*)=two", rewrite_target="/$2", x_forwarded_prefix="/app"),
         ingress("rewrite-beside", "P:/other=three", "rewrite.test"),
@@ -256,9 +256,13 @@ def paths():
         ("pre%2Fexact", "three"),
         ("PRE", "one"),
         ("dir/", "three"),
+        ("docs/", "three"),
+        ("docs/x", "one"),
     ]:
         check(get(f"paths.test/{uri}"), pod=pod, uri=f"/{uri}")
     redirects(get("paths.test/dir?a=1"), 301, "http://paths.test/dir/?a=1")
+    for uri in ["docs", "/docs", "%64ocs"]:
+        redirects(get(f"paths.test/{uri}?a=1"), 301, "http://paths.test/docs/?a=1")
     for uri in ["../x", "%zz", "a%00"]:
         check(get(f"paths.test/{uri}"), 400)
     check(get("narrow.test/other"), 404)

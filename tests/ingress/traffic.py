@@ -3,12 +3,14 @@
 import concurrent.futures
 import http.client
 import os
+import select
 import socket
 import threading
 from collections.abc import Iterator
 
 import grpc
-from fixture import POD, get, ingress, received, run, serve, service, until
+import wire
+from fixture import POD, get, ingress, read, received, run, serve, service, until
 from guards_cluster import Controller, put
 
 MIB = 2**20
@@ -21,12 +23,13 @@ def begin_upload(host: str, size: int, end: bytes = b"") -> socket.socket:
     return client
 
 
-def read_until(connection: socket.socket, wanted: bytes) -> None:
+def read_until(connection: socket.socket, wanted: bytes) -> bytes:
     text = b""
     while wanted not in text:
         piece = connection.recv(4096)
         assert piece, f"{wanted!r} is not in {text[:200]!r}"
         text += piece
+    return text
 
 
 def is_broken(connection: socket.socket) -> bool:
@@ -79,7 +82,7 @@ def access_log() -> None:
         get("web.test/logged", {"X-Forwarded-For": "198.51.100.2"}, "POST", iter([b"x"]), source="127.0.0.9")
         while "/logged" not in (line := log.recv(4096).decode()):
             pass
-    assert 'host="web.test" client=198.51.100.2' in line and "buffered" not in line and "/1 " in line, line
+    assert 'host="web.test" client=198.51.100.2' in line and "buffered" not in line and f"/{POD}:8001 " in line, line
 
 
 def space() -> None:
@@ -161,8 +164,8 @@ def grpc_pod(port: int, ending: threading.Event) -> grpc.Server:
     return server
 
 
-def reused_slot() -> None:
-    """The third pod gets the slot of the first, which still has a stream."""
+def replaced_pods() -> None:
+    """The first pod still has a stream when the second and the third replace it."""
     ending, before = threading.Event(), Controller.haproxy_pid()
     pods = [grpc_pod(port, ending) for port in [8011, 8012, 8013]]
     options = [("grpc.default_authority", "calls.test"), ("grpc.enable_http_proxy", 0)]
@@ -181,6 +184,95 @@ def reused_slot() -> None:
             pod.stop(0)
 
 
+def returning_pod() -> None:
+    before = Controller.haproxy_pid()
+    for port, name in [(8002, "new"), (8001, "old")] * 2:
+        put(*service("web", port))
+        until(f"the {name} pod", lambda: get("web.test/").seen.get("pod") == name)
+    assert Controller.haproxy_pid() == before and not Controller.count_failed_loads(), read("ingress.log")
+
+
+def changed_rule() -> None:
+    """An upload and a connection begin before the rule gets another Service and other settings."""
+    put(*service("first", 8001), *service("second", 8002), ingress("moving", "/=first"))
+    until("the first Service", lambda: get("moving.test/").seen.get("pod") == "old")
+
+    with begin_upload("moving.test", 3) as upload, socket.create_connection(("127.0.0.1", 80), 20) as kept:
+        kept.sendall(b"GET / HTTP/1.1\r\nHost: moving.test\r\n\r\n")
+        read_until(kept, b"}")
+        put(ingress("moving", "/=second", proxy_read_timeout=779))
+        until("the second Service", lambda: get("moving.test/").seen.get("pod") == "new")
+
+        kept.sendall(b"GET / HTTP/1.1\r\nHost: moving.test\r\n\r\n")
+        upload.sendall(b"0\r\n\r\n")
+        for connection in kept, upload:
+            response = http.client.HTTPResponse(connection)
+            response.begin()
+            assert b'"pod": "new"' in (text := response.read()), (connection is upload, response.status, text)
+
+
+def closed_connection() -> None:
+    """The pod closes a kept connection when a request arrives. Only an idempotent one is sent again."""
+    with socket.create_server((POD, 8003)) as listener:
+        listener.settimeout(20)
+        for method in [b"PUT", b"DELETE", b"POST"]:
+            with socket.create_connection(("127.0.0.1", 80), 20) as client:
+                client.sendall(b"GET / HTTP/1.1\r\nHost: raw.test\r\n\r\n")
+                with listener.accept()[0] as pod:
+                    read_until(pod, b"\r\n\r\n")
+                    pod.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nfirst")
+                    read_until(client, b"first")
+                    client.sendall(method + b" / HTTP/1.1\r\nHost: raw.test\r\nContent-Length: 3\r\n\r\nxxx")
+                    read_until(pod, b"xxx")
+
+                is_repeated = listener in select.select([listener, client], [], [], 20)[0]
+                assert is_repeated == (method != b"POST"), method
+                if is_repeated:
+                    with listener.accept()[0] as pod:
+                        read_until(pod, b"xxx")
+                        pod.sendall(b"HTTP/1.1 200 OK\r\nConnection: close\r\n\r\nagain")
+                    read_until(client, b"again")
+
+
+def upgrade(host: str, start: str, protocol: str, body: str = "") -> None:
+    length = f"Content-Length: {len(body)}\r\n" if body else ""
+    wish = f"Connection: upgrade\r\nUpgrade: {protocol}\r\n"
+    key = "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n"  # the example of RFC 6455
+    accept = "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n"
+    with socket.create_server((POD, 8003)) as listener, socket.create_connection(("127.0.0.1", 80), 20) as client:
+        listener.settimeout(20)
+        client.sendall(f"{start} HTTP/1.1\r\nHost: {host}\r\n{wish}{key}{length}\r\n{body}".encode())
+        with listener.accept()[0] as pod:
+            seen = read_until(pod, f"\r\n\r\n{body}".encode())
+            assert f"upgrade: {protocol}".encode() in seen, seen
+            pod.sendall(f"HTTP/1.1 101 Switching\r\n{wish}{accept}\r\n".encode())
+            read_until(client, b" 101 ")
+            for sender, receiver in (client, pod), (pod, client):
+                sender.sendall(b"tunnel")
+                read_until(receiver, b"tunnel")
+
+
+def upgrade_with_body() -> None:
+    """As `docker exec` sends it."""
+    upgrade("raw.test", "POST /exec", "tcp", '{"Tty": true}')
+
+
+def upgrades_to_http2() -> None:
+    """A WebSocket uses HTTP/1.1. Any other offer is dropped, and its request is served."""
+    made, part = service("offers", 8003)
+    made["spec"]["ports"][0]["appProtocol"] = "kubernetes.io/h2c"
+    put(made, part, ingress("offers", "/=offers", kind="keelson"))
+    until("the Ingress", lambda: get("offers.test/").status == 503)
+
+    for protocol in ["h2c", "other", "TLS/1.2, h2c"]:
+        offer = {"Connection": "Upgrade, HTTP2-Settings", "Upgrade": protocol, "HTTP2-Settings": "AAMAAABk"}
+        pod = wire.Http2Pod(8003)
+        assert (status := get("offers.test/", offer).status) == 200, (protocol, status)
+        pod.join()
+        assert pod.headers[":method"] == "GET" and not {"upgrade", "http2-settings"} & set(pod.headers), pod.headers
+    upgrade("offers.test", "GET /", "websocket")
+
+
 serve("old", 8001)
 serve("new", 8002)
 put(*service("raw", 8003), *service("calls", 8011), *service("web", 8001))
@@ -188,6 +280,7 @@ put(ingress("raw", "/=raw", kind="keelson"), ingress("own", "/=web", kind="keels
 put(ingress("calls", "/=calls", backend_protocol="GRPC", proxy_body_size=0), ingress("web", "/=web", proxy_body_size=0))
 until("the Ingresses", lambda: get("web.test/").status == 200)
 
-for case in [lengths, access_log, space, responses, reused_slot, replaced_process, streaming]:
+CASES = [lengths, access_log, space, responses, closed_connection, upgrade_with_body, returning_pod, replaced_pods]
+for case in [*CASES, upgrades_to_http2, changed_rule, replaced_process, streaming]:
     case()
     print(f"  {case.__name__}", flush=True)

@@ -101,6 +101,30 @@ class Pod(socketserver.ThreadingTCPServer):
                     return
 
 
+class Http2Pod(threading.Thread):
+    """Responds to one request, and keeps its headers."""
+
+    def __init__(self, port: int) -> None:
+        super().__init__(daemon=True)
+        self.listener, self.headers = socket.create_server((POD, port)), {}
+        self.start()
+
+    def run(self) -> None:
+        session = h2.connection.H2Connection(h2.config.H2Configuration(client_side=False, header_encoding="ascii"))
+        session.initiate_connection()
+        with self.listener, self.listener.accept()[0] as connection:
+            while not self.headers and (data := connection.recv(1 << 16)):
+                for event in session.receive_data(data):
+                    if isinstance(event, h2.events.RequestReceived):
+                        self.headers = dict(event.headers)
+                        session.send_headers(event.stream_id, [(":status", "200")], end_stream=True)
+                connection.sendall(session.data_to_send())
+
+            connection.shutdown(socket.SHUT_WR)  # the next request must not find this connection
+            while connection.recv(1 << 16):
+                pass
+
+
 def exchange_http1(connection: socket.socket, version: str, request: Message) -> Message:
     with contextlib.suppress(OSError):  # the response may come first
         connection.sendall(encode(f"{request.start} HTTP/{version}", request))

@@ -85,22 +85,23 @@ void sample_feed_ingress(const struct json *cluster)
     struct json_doc *d = json_doc_new();
     struct model m;
     struct gateways gateways;
-    struct slots slots = {0};
+    struct servers servers = {0};
     struct buf out = {0};
     struct map files = {0};
     in.ingresses = array_of(json_get(cluster, "ingresses"), &arena, &in.ingress_count);
     in.classes = array_of(json_get(cluster, "ingressclasses"), &arena, &in.class_count);
     model_make(&in, &m);
     make_gateways(cluster, &in.view, &m, d, &gateways);
-    slots_lay(&slots, &m.backends);
-    (void)slots_change(&slots, &m.backends, &out); /* nothing has changed */
-    config_main(&m, &gateways, &options, &slots, &out);
+    servers_lay(&servers, &m.backends);
+    (void)servers_enable(&servers, &m.backends, &out); /* nothing has changed */
+    (void)servers_disable(&servers, &m.backends, &out);
+    config_main(&m, &gateways, &options, &servers, &out);
     sites_make(&m, &gateways);
     route_map_print(&m.table, &out);
     config_files(&m, &gateways, &files);
     files_release(&files);
     buf_release(&out);
-    slots_release(&slots);
+    servers_release(&servers);
     gateways_release(&gateways);
     model_release(&m);
     json_doc_free(d);

@@ -1,5 +1,8 @@
 /* Compares lists of certificates; see certificate_lists.h. A line is "FILE [OPTIONS] HOST…", and the first one is the
- * default. Certificates are stored before lines name them, and a host's new line is added before its old one is deleted. */
+ * default. Certificates are stored before lines name them, and a host's new line is added before its old one is deleted.
+ *
+ * HAProxy reports the outcome of "commit ssl cert" and "add ssl crt-list" without a severity, so "show" commands check
+ * their effects. */
 #include "common/base.h"
 
 #include "netproxy/ingress/haproxy/certificate_lists.h"
@@ -9,6 +12,8 @@
 
 #define PAYLOAD_BYTES_MAX 16000 /* with its command it fits into HAProxy's smallest buffer (config.c) */
 #define REPEATED SIZE_MAX       /* as the number of a line that a list has more than once */
+#define SHOW_TRANSACTION "show ssl cert *"
+#define SHOW_LIST "show ssl crt-list -n "
 
 struct certificate_list {
     size_t last;
@@ -79,6 +84,7 @@ static bool change_list(struct change *to, struct certificate_list *list, const 
     struct map wanted = {0};
     struct map_entry *e;
     bool is_possible = true;
+    const size_t last = list->last;
     while (text.size > 0) {
         const struct slice line = slice_cut(&text, '\n');
         map_put(&wanted, line, list);
@@ -89,6 +95,9 @@ static bool change_list(struct change *to, struct certificate_list *list, const 
         buf_printf(&to->additions, "add ssl crt-list %s/%s <<\n%s/%.*s\n\n", to->directory, name, to->directory,
                    SLICE_ARGS(line));
     }
+    if (list->last > last)
+        buf_printf(&to->additions, SHOW_LIST "%s/%s\n", to->directory, name);
+
     for (size_t at = 0; (e = map_next(&list->numbers, &at)) != NULL;) {
         if (map_get(&wanted, map_key(e)) != NULL)
             continue;
@@ -119,10 +128,11 @@ static bool change_lists(struct change *to, struct certificate_lists *c, const s
 static bool store(const char *directory, const struct map_entry *file, bool is_new, struct buf *out)
 {
     const struct buf *pem = file->value;
+    SCOPED_TEXT char *path = mem_printf("%s/%s", directory, file->key);
     if (is_new)
-        buf_printf(out, "new ssl cert %s/%s\n", directory, file->key);
-    buf_printf(out, "set ssl cert %s/%s <<\n%s\ncommit ssl cert %s/%s\n", directory, file->key, pem->data, directory,
-               file->key);
+        buf_printf(out, "new ssl cert %s\n", path);
+    buf_printf(out, "set ssl cert %s <<\n%s\n", path, pem->data);
+    buf_printf(out, SHOW_TRANSACTION "%s;commit ssl cert %s;show ssl cert %s\n", path, path, path);
     return pem->size <= PAYLOAD_BYTES_MAX;
 }
 
@@ -158,11 +168,38 @@ bool certificate_lists_change(struct certificate_lists *c, const struct map *old
     return is_possible;
 }
 
-bool certificate_lists_accepted(struct slice response)
+/* The response describes the transaction, and then the certificate that is in use. */
+static bool is_committed(struct slice response)
 {
-    while (slice_has_suffix(response, SLICE("\n")))
-        response.size--;
-    return slice_has_prefix(response, SLICE("New empty certificate store")) ||
-           slice_has_prefix(response, SLICE("Transaction created")) || slice_has_suffix(response, SLICE("Success!")) ||
-           slice_has_suffix(response, SLICE("' deleted!")) || slice_has_prefix(response, SLICE("Entry '"));
+    struct slice first = {};
+    while (response.size > 0) {
+        const struct slice line = slice_cut(&response, '\n');
+        if (!slice_has_prefix(line, SLICE("SHA1 FingerPrint:")))
+            continue;
+        if (first.size > 0)
+            return slice_equal(first, line);
+        first = line;
+    }
+    return false;
+}
+
+/* Only a line that was added takes a number, so the last number stands for all. */
+static bool has_last_line(const struct certificate_list *list, struct slice response)
+{
+    SCOPED_TEXT char *number = mem_printf(":%zu", list->last);
+    while (response.size > 0)
+        if (slice_has_suffix(file_of(slice_cut(&response, '\n')), slice_str(number)))
+            return true;
+    return false;
+}
+
+bool certificate_lists_confirms(const struct certificate_lists *c, struct slice line, struct slice response)
+{
+    if (slice_has_prefix(line, SLICE(SHOW_TRANSACTION)))
+        return is_committed(response);
+    if (!slice_has_prefix(line, SLICE(SHOW_LIST)))
+        return true;
+
+    const char *slash = memrchr(line.data, '/', line.size);
+    return has_last_line(map_get(&c->by_name, slice_from(line, (size_t)(slash + 1 - line.data))), response);
 }

@@ -17,8 +17,8 @@ void certificate_lists_lay(struct certificate_lists *c, const struct map *files)
  * until the next certificate_lists_lay. Files that are only in `old` do not count. */
 bool certificate_lists_change(struct certificate_lists *c, const struct map *old, const struct map *new,
                               const char *directory, struct buf *commands);
-/* Whether HAProxy's response confirms all commands of a line. */
-bool certificate_lists_accepted(struct slice response);
+/* False: the line is one of those commands, and HAProxy's response shows that an earlier one has had no effect. */
+bool certificate_lists_confirms(const struct certificate_lists *c, struct slice line, struct slice response);
 void certificate_lists_release(struct certificate_lists *c);
 
 #endif

@@ -29,6 +29,8 @@
 #define SOCKET "abns@keelson-%.32s-"
 #define PROOF(o) ((o)->secret + 32)
 #define UNLIMITED "24d" /* BACKEND_TIMEOUT_MS_MAX */
+#define IDEMPOTENT "{ method GET HEAD OPTIONS PUT DELETE }"
+#define ORIGIN "%[so_name],%[var(txn.host),url_enc],%[ssl_fc],%[var(txn.rule)]" /* for router/retarget.lua */
 #define OWN_NETWORKS "127.0.0.0/8 0.0.0.0/8 169.254.0.0/16 ::1 :: fe80::/10"
 
 static const char version_check[] =
@@ -71,8 +73,8 @@ static void put_global(const struct model *m, const struct config_options *o, st
                "    hard-stop-after 1h\n"
                "    ssl-default-bind-options ssl-min-ver TLSv1.2\n"
                "    crt-base %s\n"
-               "    default-path origin %s\n"     /* for the map and CA files: ca-base would also prefix @system-ca */
-               "    tune.lua.service-timeout 0\n" /* it would limit the CPU time of a whole upload */
+               "    default-path origin %s\n"              /* for the map and CA files */
+               "    tune.lua.service-timeout 0\n"          /* it would limit the CPU time of a whole upload */
                "    tune.h2.initial-window-size 1048576\n" /* an upload sends this much in one round trip */
                "    tune.bufsize %u\n"
                "    tune.maxrewrite %u\n"
@@ -250,7 +252,20 @@ static const char detours[] =
     "    use_backend counted if { var(txn.unsized) -m found } counts\n"
     "    use_backend successor if { var(txn.has_successor) -m found }\n";
 
-/* An internal socket may belong to a newer process, so only the last frontend looks for a spare (slots.h). */
+/* HTTP/2 has no Upgrade, and a server may ignore the offer (RFC 9110, 7.8). A WebSocket gets a connection with HTTP/1. */
+static const char upgrades[] =
+    "    http-request del-header '^(connection|upgrade|http2-settings)$' -m reg if { var(txn.is_grpc) -m found } "
+    "{ fc_http_major 1 } !{ req.hdr(upgrade) -i websocket }\n";
+
+static const char has_pods[] = "    acl has_pods var(txn.backend),nbsrv gt 0\n"
+                               "    acl has_pods var(txn.backend),map(" ROUTE_MAP_FILE "),nbsrv gt 0\n";
+
+/* Only the last process knows the backends. */
+static const char retarget[] =
+    "    http-request set-var-fmt(txn.origin) " ORIGIN " unless has_pods || { var(txn.has_successor) -m found }\n"
+    "    http-request lua.retarget if { var(txn.origin) -m found }\n";
+
+/* An internal socket may belong to a newer process, so only the last frontend looks for a spare (servers.h). */
 static const char use_backend[] = "    use_backend %[var(txn.backend),map(" ROUTE_MAP_FILE
                                   ")] if { var(txn.backend),map(" ROUTE_MAP_FILE ") -m found }\n"
                                   "    use_backend %[var(txn.backend)]\n";
@@ -283,7 +298,7 @@ static void put_frontend(const struct model *m, const struct gateways *g, const 
                         "    http-request deny deny_status 400 if { req.fhdr(host) -m sub / , ? @ '#' }\n"
                         "    http-request set-var(txn.port) so_name,field(2,-)\n"
                         "    http-request set-var(txn.port) dst_port if { var(txn.port) -m str 0 }\n"
-                        "    http-request disable-l7-retry unless { method GET HEAD OPTIONS }\n");
+                        "    http-request disable-l7-retry unless " IDEMPOTENT "\n");
     put_headers(o, out);
     if (o->access_log[0] != '\0')
         buf_append_str(out, "    http-request set-var(txn.client) src,regsub(^::ffff:,)\n");
@@ -296,18 +311,23 @@ static void put_frontend(const struct model *m, const struct gateways *g, const 
                         "    http-request wait-for-body time 60s if { var(txn.mirrors) -m found }\n"
                         "    http-request lua.mirror if { var(txn.mirrors) -m found }\n");
     buf_append_str(out, like_nginx);
+    buf_append_str(out, upgrades);
+    buf_append_str(out, has_pods);
+    buf_append_str(out, retarget);
     buf_append_str(out, detours);
     buf_append_str(out, use_backend);
     buf_append_str(out, responses);
 }
 
-/* For the processes that this one has replaced; see router/successor.lua. */
+/* For the processes that this one has replaced; see router/successor.lua. Only release 1.2.0 asks for "backends". */
 static const char lookups[] =
     "    http-request lua.exchange_counts if { var(txn.backend) -m str relays }\n"
     "    http-request return status 200 content-type text/plain string ok "
     "hdr x-entry %[var(txn.offered)] if { var(txn.backend) -m str relays }\n"
     "    http-request return status 200 content-type text/plain string ok "
     "hdr x-entry %[query,url_dec,map(" GUARD_MAP_FILE ",none)] if { var(txn.backend) -m str guards }\n"
+    "    http-request return status 200 content-type text/plain string ok "
+    "hdr x-entry %[query,url_dec,map(" ROUTE_MAP_FILE ",none)] if { var(txn.backend) -m str routes }\n"
     "    http-request return status 200 content-type text/plain string ok hdr x-entry found "
     "if { var(txn.backend) -m str backends } { query,nbsrv ge 0 } || "
     "{ var(txn.backend) -m str backends } { query,map(" ROUTE_MAP_FILE ") -m found }\n";
@@ -328,13 +348,16 @@ static void put_subrequests(const struct config_options *o, struct buf *out)
                "    http-request set-var(txn.to_port) req.fhdr(x-keelson-to),field(4,|)\n"
                "    http-request set-var(txn.hash) req.fhdr(x-keelson-to),field(5,|),b64dec\n"
                "    http-request set-var(txn.to_timeout) req.fhdr(x-keelson-to),field(6,|)\n"
+               "    http-request set-var(txn.origin) req.fhdr(x-keelson-to),field(7,|)\n"
                "    http-request del-header x-keelson-to\n"
                "    http-request set-var(txn.host) req.hdr(host),field(1,:),lower\n"
-               "    http-request disable-l7-retry unless { method GET HEAD OPTIONS }\n",
+               "    http-request disable-l7-retry unless " IDEMPOTENT "\n",
                o->secret, o->secret, PROOF(o));
     if (o->access_log[0] != '\0')
         buf_append_str(out, "    http-after-response set-header x-keelson-server %b/%s\n");
     buf_append_str(out, lookups);
+    buf_append_str(out, has_pods);
+    buf_append_str(out, "    http-request lua.retarget unless has_pods\n");
     buf_append_str(out, use_backend);
 }
 
@@ -349,12 +372,12 @@ static void put_detour(const struct config_options *o, const char *name, struct 
                "    timeout tunnel " UNLIMITED "\n"
                "    retry-on conn-failure\n"
                "    http-request set-header x-keelson-to %s|%%[var(txn.backend)]|%%[var(txn.to_host)]|"
-               "%%[var(txn.to_port)]|%%[var(txn.hash),base64]|%%[var(txn.to_timeout)]|%%[var(txn.body_max)]\n",
-               name, PROOF(o));
+               "%%[var(txn.to_port)]|%%[var(txn.hash),base64]|%%[var(txn.to_timeout)]|%s|%%[var(txn.body_max)]\n",
+               name, PROOF(o), ORIGIN);
 }
 
-/* Over HTTP/2, HAProxy may end an aborted body as if it were complete. So only gRPC backends use that, whose messages
- * have their own lengths. No connection is reused, because the process at its end may have been replaced. */
+/* A backend with HTTP/2 is reached with that protocol, which its trailers and its streams in both directions need.
+ * No connection is reused, because the process at its end may have been replaced. */
 static void put_inner_servers(const struct config_options *o, struct buf *out)
 {
     buf_printf(out,
@@ -428,15 +451,13 @@ static void put_outside(struct buf *out)
             backends[i][0], backends[i][1]);
 }
 
-static void put_backends(const struct model *m, const struct slots *slots, bool tcp, struct buf *out)
+static void put_backends(const struct model *m, const struct servers *servers, bool tcp, struct buf *out)
 {
     struct map_entry *e;
-    for (size_t at = 0; slots != NULL && (e = map_next(&m->backends.by_name, &at)) != NULL;) {
+    for (size_t at = 0; servers != NULL && (e = map_next(&m->backends.by_name, &at)) != NULL;) {
         const struct backend *b = e->value;
-        if (b->is_tcp != tcp)
-            continue;
-        buf_printf(out, "backend %s\n%s", b->name, b->section);
-        slots_print(slots, slice_str(b->name), out);
+        if (b->is_tcp == tcp)
+            servers_print(b, out);
     }
 }
 
@@ -483,7 +504,7 @@ static void put_passthrough(const struct model *m, const struct gateways *g, con
 }
 
 void config_main(const struct model *m, const struct gateways *g, const struct config_options *o,
-                 const struct slots *slots, struct buf *out)
+                 const struct servers *servers, struct buf *out)
 {
     buf_append_str(out, version_check);
     put_global(m, o, out);
@@ -500,12 +521,12 @@ void config_main(const struct model *m, const struct gateways *g, const struct c
                         "    stick-table type string len 80 size 100k expire 1h store gpt0,conn_cur\n");
     if (m->reaches_outside)
         put_outside(out);
-    put_backends(m, slots, false, out);
-    if (slots != NULL)
-        slots_print_spares(slots, out);
+    put_backends(m, servers, false, out);
+    if (servers != NULL)
+        servers_print_spares(servers, out);
     put_passthrough(m, g, o, out);
     put_spool(o, out);
-    put_backends(m, slots, true, out);
+    put_backends(m, servers, true, out);
 }
 
 /* --- other files --- */

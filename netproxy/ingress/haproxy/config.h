@@ -6,7 +6,7 @@
 #include "common/buf.h"
 #include "netproxy/ingress/gateway/gateway.h"
 #include "netproxy/ingress/model/model.h"
-#include "netproxy/ingress/haproxy/slots.h"
+#include "netproxy/ingress/haproxy/servers.h"
 
 struct config_options {
     const char *directory; /* absolute directory of the files */
@@ -28,9 +28,9 @@ struct config_options {
 #define CONFIG_SPOOL "spool" /* the directory in which a confined HAProxy may write files */
 #define CONFIG_DEFAULT_CERTIFICATE "default.pem"
 
-/* Appends the main file. Without `slots` it lacks the backends of Services, which can change without a reload. */
+/* Appends the main file. Without `servers` it lacks the backends of Services, which can change without a reload. */
 void config_main(const struct model *m, const struct gateways *g, const struct config_options *o,
-                 const struct slots *slots, struct buf *out);
+                 const struct servers *servers, struct buf *out);
 /* Adds name → struct buf * for the other files, except the route table and the certificates of Secrets. */
 void config_files(const struct model *m, const struct gateways *g, struct map *ret);
 /* "namespace/name" of a Secret → the file with its certificate and key. The name is a hash, because the

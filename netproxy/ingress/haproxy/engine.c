@@ -25,7 +25,7 @@
 #define RESPONSE_WAIT_MS 5000
 #define RESPONSE_TRIES 200
 #define RESPONSE_TRY_MS 10
-#define RESPONSE_BYTES_MAX (256 * 1024)
+#define RESPONSE_BYTES_MAX (32 << 20) /* a list of certificates may be that long */
 #define PATH_BYTES 256
 
 enum engine_state { ENGINE_IDLE, ENGINE_WRITING, ENGINE_LOOKING, ENGINE_STARTING, ENGINE_FINDING, ENGINE_UPDATING };
@@ -61,7 +61,6 @@ struct engine {
     struct buf response, lines;
     struct map updated; /* like `files`; empty: the update has replaced those */
     size_t line;        /* offset of the command line being sent */
-    bool (*accepted)(struct slice response);
     struct deferred finish, end;
     struct closing close;
 };
@@ -159,7 +158,7 @@ static struct slice current_line(const struct engine *e)
 static void talk_open(struct net_conn *c)
 {
     struct engine *e = c->data;
-    const struct slice parts[] = {SLICE("show info;"), current_line(e), SLICE("\n")};
+    const struct slice parts[] = {SLICE("show info;set severity-output number;"), current_line(e), SLICE("\n")};
     net_write(&e->env->net, c, parts, ARRAY_LEN(parts));
 }
 
@@ -219,6 +218,17 @@ static int pid_of(struct slice response, struct slice *ret_rest)
     }
     *ret_rest = response;
     return pid;
+}
+
+/* A message begins with its severity by RFC 5424, in which 0 to 3 are errors. */
+static bool has_error(struct slice response)
+{
+    while (response.size > 0) {
+        const struct slice line = slice_cut(&response, '\n');
+        if (line.size >= 4 && line.data[0] == '[' && line.data[1] >= '0' && line.data[1] <= '3' && line.data[2] == ']')
+            return true;
+    }
+    return false;
 }
 
 /* --- the process --- */
@@ -344,7 +354,7 @@ static void heard(struct engine *e, bool whole)
         found(e, wrong ? 0 : pid);
         return;
     }
-    if (!whole || wrong || !e->accepted(response))
+    if (!whole || wrong || has_error(response) || !e->o.confirms(e->o.arg, current_line(e), response))
         fail_with_message(e, ERR_IO, "HAProxy rejected an update", response);
     e->line += current_line(e).size + 1;
     if (e->failed.code == 0 && e->line < e->lines.size)
@@ -469,13 +479,11 @@ void engine_check(struct engine *e, struct map *files)
 
 const struct map *engine_files(const struct engine *e) { return last_good_files(e->good); }
 
-void engine_update(struct engine *e, struct slice lines, struct map *files, bool are_all,
-                   bool (*accepted)(struct slice response))
+void engine_update(struct engine *e, struct slice lines, struct map *files, bool are_all)
 {
     ASSERT(!engine_busy(e));
     e->task = TASK_UPDATE;
     e->tries = 0;
-    e->accepted = accepted;
     buf_reset(&e->lines);
     buf_append_slice(&e->lines, lines);
     e->line = 0;

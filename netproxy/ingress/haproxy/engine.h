@@ -19,6 +19,8 @@ struct engine_options {
     const char *directory; /* absolute; holds the configuration and the socket */
     const char *main_file; /* its name in that directory; borrowed until the close */
     const char *socket;
+    /* Whether a response without an error shows that the line of an update has had its effect. */
+    bool (*confirms)(void *arg, struct slice line, struct slice response);
     /* The task has finished. After a failure the previous HAProxy still runs, or was restarted from its files.
      * ERR_INVALID: HAProxy rejected the files. Never called inside the call. */
     void (*done)(void *arg, int status, const struct err *why);
@@ -40,10 +42,9 @@ void engine_load(struct engine *e, struct map *files);
 void engine_check(struct engine *e, struct map *files);
 const struct map *engine_files(const struct engine *e); /* those of the running process */
 /* Sends command lines to the running process. A line that ends with "<<" has a payload, which an empty line ends.
- * `accepted` checks each response. `files` have the same effect, for a restart; it takes the map. If `are_all`, they
- * are written as by a load. Otherwise they only replace the last good files of their names. The engine must not be busy. */
-void engine_update(struct engine *e, struct slice lines, struct map *files, bool are_all,
-                   bool (*accepted)(struct slice response));
+ * `files` have the same effect, for a restart; it takes the map. If `are_all`, they are written as by a load. Otherwise
+ * they only replace the last good files of their names. The engine must not be busy. */
+void engine_update(struct engine *e, struct slice lines, struct map *files, bool are_all);
 /* HAProxy keeps running, and the next engine adopts it. */
 void engine_close(struct engine *e, void (*closed)(void *arg), void *arg);
 

@@ -187,43 +187,42 @@ static bool is_http2(const struct service_port *port, const struct backend_varia
     return protocol_for(port, v) == BACKEND_HTTP2 || protocol_for(port, v) == BACKEND_HTTP2_TLS;
 }
 
-/* HAProxy adds streams to a server's open connection even after the server has got another pod's address. It compares
- * the addresses only for a port that is an offset from the destination's. The PROXY protocol needs the real one. */
-static bool maps_ports(const struct service_port *port, const struct backend_variant *v)
-{
-    return is_http2(port, v) && port->proxy_protocol == 0;
-}
-
-static void put_server_options(const struct service_port *port, const struct backend_variant *v, struct buf *out)
+static const char *options_of(struct arena *arena, const struct service_port *port, const struct backend_variant *v)
 {
     const enum backend_protocol protocol = protocol_for(port, v);
-    const size_t before = out->size;
-    buf_append_str(out, "    default-server");
-    const size_t empty = out->size;
+    SCOPED(buf_release) struct buf out = {};
+
     if (protocol == BACKEND_HTTPS || protocol == BACKEND_HTTP2_TLS) {
         if (v->ca_file == NULL) /* pods' certificates are not signed by a known CA */
-            buf_append_str(out, " ssl verify none");
+            buf_append_str(&out, " ssl verify none");
         else
-            buf_printf(out, " ssl verify required ca-file %s", v->ca_file);
+            buf_printf(&out, " ssl verify required ca-file %s", v->ca_file);
         if (v->server_name == NULL)
-            buf_append_str(out, " sni var(txn.host)");
+            buf_append_str(&out, " sni var(txn.host)");
         else
-            buf_printf(out, " sni str(%s)", v->server_name);
+            buf_printf(&out, " sni str(%s)", v->server_name);
         if (v->certificate_file != NULL)
-            buf_printf(out, " crt %s", v->certificate_file);
+            buf_printf(&out, " crt %s", v->certificate_file);
     }
-    buf_append_str(out, protocol == BACKEND_HTTP2_TLS ? " alpn h2 proto h2"
-                        : protocol == BACKEND_HTTP2   ? " proto h2"
-                                                      : "");
-    buf_append_str(out, port->proxy_protocol == 1 ? " send-proxy" : port->proxy_protocol == 2 ? " send-proxy-v2" : "");
-    if (out->size == empty)
-        out->size = before;
-    else
-        buf_append_char(out, '\n');
+
+    if (is_http2(port, v))
+        buf_append_str(&out, protocol == BACKEND_HTTP2_TLS ? " alpn h2 proto h2" : " proto h2");
+    if (port->proxy_protocol > 0)
+        buf_append_str(&out, port->proxy_protocol == 1 ? " send-proxy" : " send-proxy-v2");
+    return arena_strdup(arena, buf_slice(&out));
 }
 
-static const char *section_of(struct arena *arena, const struct service_port *port, const struct backend_variant *v)
+/* Few servers have WebSockets in HTTP/2 (RFC 8441). */
+static const char *websockets_of(const struct service_port *port, const struct backend_variant *v)
 {
+    return is_http2(port, v) ? " ws h1" : "";
+}
+
+/* `more` follows the servers' options. */
+static const char *section_of(struct arena *arena, const struct service_port *port, const struct backend_variant *v,
+                              const char *more)
+{
+    const char *options = options_of(arena, port, v);
     const unsigned response_ms = v->response_ms > 0 ? v->response_ms : port->timeout_s * 1000;
     struct buf out = {0};
     buf_append_str(&out, v->is_hashed   ? "    balance hash var(txn.hash)\n    hash-type consistent\n"
@@ -232,9 +231,8 @@ static const char *section_of(struct arena *arena, const struct service_port *po
     if (v->has_cookie) /* its values depend only on the pods' addresses, so all nodes agree */
         buf_printf(&out, "    cookie " BACKEND_COOKIE " insert indirect dynamic\n    dynamic-cookie-key %s\n",
                    port->name);
-    put_server_options(port, v, &out);
-    if (maps_ports(port, v)) /* HAProxy then demands a port for health checks, although there are none */
-        buf_append_str(&out, "    http-request set-dst-port int(0)\n    default-server port 1\n");
+    if (options[0] != '\0')
+        buf_printf(&out, "    default-server%s%s\n", options, more);
     if (v->connect_ms > 0)
         buf_printf(&out, "    timeout connect %ums\n", v->connect_ms);
     if (response_ms > 0)
@@ -248,6 +246,29 @@ static const char *section_of(struct arena *arena, const struct service_port *po
     const char *section = arena_strdup(arena, buf_slice(&out));
     buf_release(&out);
     return section;
+}
+
+/* "@system-ca" is where OpenSSL's builder has put them, and a carried HAProxy runs on other systems than Debian. */
+static struct backend_variant with_system_cas(const struct backend_variant *v)
+{
+    struct backend_variant own = *v;
+    if (slice_is(slice_str(v->ca_file), "@system-ca"))
+        own.ca_file = "/etc/ssl/certs";
+    return own;
+}
+
+/* A replaced process sends the name to its successor. Either may be of release 1.2.0, whose text this is. */
+static const char *variant_name(struct arena *arena, const struct service_port *port, const struct backend_variant *v,
+                                bool to_cluster)
+{
+    const bool has_more = is_http2(port, v) && port->proxy_protocol == 0;
+    const char *more = has_more ? "\n    http-request set-dst-port int(0)\n    default-server port 1" : "";
+    const char *text =
+        arena_printf(arena, "%d%d%s", to_cluster, v->protocol == BACKEND_TCP, section_of(arena, port, v, more));
+
+    char hash[TLS_SHA256_TEXT];
+    tls_sha256_text(slice_str(text), hash);
+    return arena_printf(arena, "%s_%.20s", port->name, hash);
 }
 
 static bool can_afford(struct backends *b, const struct json *user, size_t servers)
@@ -267,20 +288,20 @@ const char *backends_use(struct backends *b, const struct service_port *port, co
     static const struct backend_variant plain;
     const struct backend_variant *v = variant != NULL ? variant : &plain;
     const bool to_cluster = v->uses_cluster_ip && port->cluster_server != NULL;
-    const struct backend wanted = {.name = port->name,
-                                   .section = section_of(b->arena, port, v),
-                                   .is_tcp = v->protocol == BACKEND_TCP,
-                                   .is_http2 = is_http2(port, v),
-                                   .streams = port->streams || is_http2(port, v),
-                                   .maps_ports = maps_ports(port, v),
-                                   .servers = to_cluster ? &port->cluster_server : port->servers,
-                                   .server_count = to_cluster ? 1 : port->server_count};
-    const bool is_plain =
-        !to_cluster && !wanted.is_tcp && strcmp(wanted.section, section_of(b->arena, port, &plain)) == 0;
-    char hash[TLS_SHA256_TEXT] = "";
-    if (!is_plain)
-        tls_sha256_text(slice_str(arena_printf(b->arena, "%d%d%s", to_cluster, wanted.is_tcp, wanted.section)), hash);
-    const char *name = is_plain ? port->name : arena_printf(b->arena, "%s_%.20s", port->name, hash);
+    const struct backend_variant own = with_system_cas(v);
+    const struct backend wanted = {
+        .name = port->name,
+        .section = section_of(b->arena, port, &own, websockets_of(port, v)),
+        .server_options = arena_printf(b->arena, "%s%s", options_of(b->arena, port, &own), websockets_of(port, v)),
+        .is_tcp = v->protocol == BACKEND_TCP,
+        .is_http2 = is_http2(port, v),
+        .streams = port->streams || is_http2(port, v),
+        .has_certificate = v->certificate_file != NULL,
+        .servers = to_cluster ? &port->cluster_server : port->servers,
+        .server_count = to_cluster ? 1 : port->server_count};
+    const bool is_plain = !to_cluster && !wanted.is_tcp &&
+                          strcmp(wanted.section, section_of(b->arena, port, &plain, websockets_of(port, &plain))) == 0;
+    const char *name = is_plain ? port->name : variant_name(b->arena, port, v, to_cluster);
     if (map_get(&b->by_name, slice_str(name)) != NULL)
         return name;
     if (!is_plain && !can_afford(b, user, wanted.server_count)) {

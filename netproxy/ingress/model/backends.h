@@ -49,9 +49,10 @@ struct backend_variant {
 
 struct backend {
     const char *name;
-    const char *section; /* its lines in the configuration, without the servers */
+    const char *section;        /* its lines in the configuration, without the servers */
+    const char *server_options; /* the words of the section's default-server, each after a space */
     bool is_tcp, is_http2, streams;
-    bool maps_ports; /* its servers' ports are written as offsets from 0 */
+    bool has_certificate; /* for its servers to show */
     const char *const *servers;
     size_t server_count;
 };

@@ -274,7 +274,7 @@ static void add_literal(struct work *w, const struct place *at, const struct jso
     const struct slice type = json_string_at(rule, "pathType");
     const bool is_nginx = at->of->is_nginx;
     struct route r = {slice_is(type, "Exact") ? ROUTE_EXACT : ROUTE_PREFIX, .path = path.data, .rank = path.size};
-    r.needs_slash = is_nginx && r.sort == ROUTE_PREFIX && path.size > 1 && path.data[path.size - 1] == '/';
+    r.needs_slash = is_nginx && path.size > 1 && path.data[path.size - 1] == '/';
     if (r.sort == ROUTE_PREFIX && !r.needs_slash && !(is_nginx && slice_is(type, "ImplementationSpecific"))) {
         while (path.size > 0 && path.data[path.size - 1] == '/')
             path.size--;

@@ -9,6 +9,7 @@ local filters = require("filters")
 local guards = require("guards")
 local matching = require("matching")
 local request = require("request")
+local retarget = require("retarget")
 local sites = require("sites")
 local targets = require("targets")
 
@@ -16,7 +17,7 @@ require("buffering")
 
 local HTTPS_PORT = tonumber(os.getenv("KEELSON_HTTPS_PORT"))
 local NO_RULE = { action = { targets = { { status = 404, text = "no rule has this host and path" } } } }
-local NO_MATCH = { rule = NO_RULE }
+local NO_MATCH = { rule = NO_RULE, level = sites.ANY }
 local NO_POLICY, NO_GUARDS = {}, {}
 
 --- The statuses with which nginx adds a header.
@@ -113,8 +114,12 @@ end
 --- Returns the match, its guards, and whether a route has it with precedence over the host's redirect to HTTPS.
 local function choose(r)
     local listener = r.txn.f:so_name()
-    r.chain = sites.chain(sites.ROUTES, listener, r.host)
-    r.guard_chain = sites.guard_chain(r, listener) -- last, so that it is never older than the rules
+    r.chain, r.has_successor = sites.current_chain(r, sites.ROUTES, listener)
+    if r.has_successor and r.chain.client_ca then -- the handshake has used the CA of this process
+        local own = sites.chain(sites.ROUTES, listener, r.host)
+        r.chain = own.client_ca == r.chain.client_ca and r.chain or own
+    end
+    r.guard_chain = sites.current_chain(r, sites.GUARDS, listener) -- last, so that it is never older than the rules
 
     local preferred = open_route(r, "routes")
     if preferred then
@@ -138,6 +143,7 @@ local function route(r)
     local action = rule.action
     local policy = action.policy or NO_POLICY
     r.rule, r.action, r.policy = rule, action, policy
+    r.txn:set_var("txn.rule", retarget.key_of(r.txn, rule, match.level))
     if policy.is_nginx then
         r.txn:set_var("txn.is_nginx", true)
         filters.remove_unusual_names(r, policy.keeps_underscores)
@@ -154,8 +160,9 @@ local function route(r)
             access.check_certificate(r, guard.client)
         end
     end
-    if rule.needs_slash and #r.path < #rule.prefix then
-        filters.redirect(r, { status = 301, path = rule.prefix })
+    local slashed = not is_route and matching.missing_slash(r, match)
+    if slashed then
+        filters.redirect(r, { status = 301, path = slashed })
     end
     if policy.body_max then
         body.limit(r, policy.body_max)

@@ -201,6 +201,27 @@ function M.ingress(r, path)
     return default
 end
 
+--- The path of a rule of the class nginx that the request misses only by its final slash. nginx redirects to it, unless
+--- another rule names the request's whole path.
+---@param match Match which would serve the request
+---@return string?
+function M.missing_slash(r, match)
+    local rule = match.rule
+    if rule.needs_slash and rule.prefix and #r.path < #rule.prefix then
+        return rule.prefix
+    end
+
+    for i, site in ipairs(r.chain) do
+        local path = site.is_nginx and site.rules and r.chain.levels[i] <= match.level and r.normal_path
+        if path and #(rule.exact or rule.prefix or "") < #path then
+            local exact = first(r, (site.rules.index or index_of(site.rules)).exact[path .. "/"], is_admitted)
+            return exact and exact.needs_slash and exact.exact or nil
+        elseif site.is_nginx then
+            return nil
+        end
+    end
+end
+
 --- The level of the first site that leaves no path to a wider one.
 function M.catch_all_level(r)
     for i, site in ipairs(r.chain) do

@@ -45,6 +45,9 @@ static const struct {
     {"request", (const unsigned char[]){
 #embed "request.lua" suffix(, 0)
     }},
+    {"retarget", (const unsigned char[]){
+#embed "retarget.lua" suffix(, 0)
+    }},
     {"sites", (const unsigned char[]){
 #embed "sites.lua" suffix(, 0)
     }},

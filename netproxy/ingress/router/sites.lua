@@ -126,32 +126,36 @@ function M.chain(map, listener, host)
     error(map.file .. " keeps changing")
 end
 
-local function ask_successor(_, key)
-    if #key > KEY_BYTES_MAX then
-        return nil
+local function open_remote(table_name)
+    local function ask(_, key)
+        if #key > KEY_BYTES_MAX then
+            return nil
+        end
+        local entry = successor.look_up(table_name, key) or error(NO_SUCCESSOR)
+        return entry ~= "none" and entry or nil
     end
-    local entry = successor.look_up("guards", key) or error(NO_SUCCESSOR)
-    return entry ~= "none" and entry or nil
+    return open(table_name .. ".map", { lookup = ask })
 end
 
-local successors_guards = open("guards.map", { lookup = ask_successor })
+M.ROUTES.remote, M.GUARDS.remote = open_remote("routes"), open_remote("guards")
 
-local function newest_chain(listener, host)
-    local is_current = successors_guards.entries:lookup("version") == M.GUARDS.entries:lookup("version")
-    return M.chain(is_current and M.GUARDS or successors_guards, listener, host)
+local function newest_chain(map, listener, host)
+    local is_current = map.remote.entries:lookup("version") == map.entries:lookup("version")
+    return M.chain(is_current and map or map.remote, listener, host)
 end
 
---- The chain of guards. A replaced process uses its own table only if no successor has one.
-function M.guard_chain(r, listener)
+--- A replaced process uses its own table only if no successor has one. The second result tells whether one has.
+---@param map table ROUTES or GUARDS
+function M.current_chain(r, map, listener)
     if r.is_replaced then
-        local is_read, chain = pcall(newest_chain, listener, r.host)
+        local is_read, chain = pcall(newest_chain, map, listener, r.host)
         if is_read then
-            return chain
+            return chain, true
         elseif chain ~= NO_SUCCESSOR then
             error(chain, 0)
         end
     end
-    return M.chain(M.GUARDS, listener, r.host)
+    return M.chain(map, listener, r.host), false
 end
 
 return M

@@ -5,9 +5,8 @@ local subrequest = require("subrequest")
 
 local M = {}
 
---- Returns nil if the successor has exited. "backends" also does so for a name that it lacks, while the others
---- return "none".
----@param table_name "guards"|"backends"|"relays"
+--- Returns "none" for a key that the table lacks, and nil if the successor has exited or has no such table.
+---@param table_name "guards"|"routes"|"relays"
 ---@param key string
 function M.look_up(table_name, key)
     local socket = subrequest.send({ headers = {} }, {

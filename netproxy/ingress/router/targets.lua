@@ -2,7 +2,6 @@
 local filters = require("filters")
 local pattern = require("pattern")
 local request = require("request")
-local successor = require("successor")
 
 local M = {}
 
@@ -70,13 +69,23 @@ local function keep_session(r, target)
 end
 
 --- Sets the backend last, because HAProxy continues with its rules after an error in Lua.
+function M.aim(r, target)
+    if target.hash and not target.cookie then
+        r.txn:set_var("txn.hash", request.expand(r, target.hash))
+    end
+    if target.host then
+        r.txn:set_var("txn.to_host", target.host)
+        r.txn:set_var("txn.to_port", target.port)
+        r.txn:set_var("txn.to_timeout", target.timeout_ms or 0)
+    end
+    r.txn:set_var("txn.backend", target.tls_backend and r.is_tls and target.tls_backend or target.backend)
+end
+
 function M.use(r, target)
     if target.status then
         request.stop(target.status, target.text)
     elseif target.cookie then
         keep_session(r, target)
-    elseif target.hash then
-        r.txn:set_var("txn.hash", request.expand(r, target.hash))
     end
     if target.is_grpc then
         r.txn:set_var("txn.is_grpc", true)
@@ -84,17 +93,10 @@ function M.use(r, target)
     if target.streams or r.policy.streams then
         r.txn:set_var("txn.streams", true)
     end
-    if target.host then
-        r.txn:set_var("txn.to_host", target.host)
-        r.txn:set_var("txn.to_port", target.port)
-        r.txn:set_var("txn.to_timeout", target.timeout_ms or 0)
-    end
-
-    local backend = target.tls_backend and r.is_tls and target.tls_backend or target.backend
-    if r.is_replaced and successor.look_up("backends", backend) then -- only that process knows the current pods
+    if r.has_successor then -- only that process knows the current pods
         r.txn:set_var("txn.has_successor", true)
     end
-    r.txn:set_var("txn.backend", backend)
+    M.aim(r, target)
 end
 
 return M

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # On the real HAProxy: chunked uploads get a length, open connections follow their pods (tests/ingress/traffic.py), a
-# response that breaks off is an error (truncation.py), and no namespace changes a response for another's host
-# (tenants.py). Needs root.
+# response that breaks off is an error (truncation.py), no request suffers from a change (churn.py), and no namespace
+# changes a response for another's host (tenants.py). Needs root.
 #   SEED=n   begins with that history          SEEDS=n   runs that many          HAPROXY_PROGRAM=PATH   another HAProxy
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/ingress.bash
@@ -24,6 +24,9 @@ API=$(api_url) ingress_python traffic.py || fail "the cases"
 
 step "responses that break off"
 API=$(api_url) ingress_python truncation.py || fail "the responses"
+
+step "changes under requests"
+API=$(api_url) SEED=${SEED:-1} SEEDS=1 STEPS=12 ingress_python churn.py || fail "the changes"
 
 step "namespaces"
 API=$(api_url) ingress_python tenants.py || fail "the histories"

@@ -24,6 +24,7 @@ take_over() { # directory of the program
     [ "$1" = "$old" ] || expect "HAProxy's version" '^Version: [3-9]' "$(haproxy_ask "show info")"
 }
 stop_controller() { kill "$controller" && wait "$controller"; }
+backends() { grep '^backend default_' "$state/haproxy.cfg" | sort; }
 is_closed() { [ "$(status_of shop.test /)" = 000 ]; }
 
 ingress_cluster
@@ -46,16 +47,29 @@ YAML
 kubectl create secret generic users --from-literal=auth="ann:$(openssl passwd -6 secret)" >/dev/null &&
     kubectl create ingress shop --rule='shop.test/*=web:80' >/dev/null &&
     kubectl create ingress admin --rule='shop.test/admin*=web:80' \
-        --annotation=nginx.ingress.kubernetes.io/auth-{type=basic,secret=users} >/dev/null || fail "the Ingresses"
+        --annotation=nginx.ingress.kubernetes.io/auth-{type=basic,secret=users} >/dev/null &&
+    kubectl create ingress calls --rule='calls.test/*=web:80' \
+        --annotation=nginx.ingress.kubernetes.io/backend-protocol=GRPC >/dev/null || fail "the Ingresses"
 
 step "an upgrade, a rollback and a second upgrade under requests"
 take_over "$old"
 while [ ! -e "$work/stop" ] && [ "$SECONDS" -lt 900 ]; do statuses; done >"$work/statuses" &
 client=$!
 helpers+=("$client")
+names=$(backends)
 for programs in "$bin" "$old" "$bin"; do
+    exec 5<>/dev/tcp/127.0.0.1/80 6<>/dev/tcp/127.0.0.1/80
+    printf 'GET / HTTP/1.1\r\nHost: shop.test\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n' >&5
+    printf 'GET / HTTP/1.1\r\n' >&6
     stop_controller
-    take_over "$programs"
+    take_over "$programs" 5>&- 6>&-
+
+    printf '0\r\n\r\n' >&5
+    printf 'Host: shop.test\r\n\r\n' >&6
+    expect "an upload from before" ' 200 ' "$(timeout 20 head -n 1 <&5)"
+    expect "a connection from before" ' 200 ' "$(timeout 20 head -n 1 <&6)"
+    exec 5>&- 6>&-
+    [ "$(backends)" = "$names" ] || fail "a replaced process cannot name its successor's backends: $(backends)"
 done
 touch "$work/stop" && wait "$client"
 [ "$(sort -u "$work/statuses")" = "200 401 200" ] || fail "the responses: $(sort "$work/statuses" | uniq -c)"

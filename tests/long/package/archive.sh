@@ -53,6 +53,14 @@ serves
 for port in 10251 10248; do expect "the health port $port" '^ok$' "$(in_network curl -sS "http://127.0.0.1:$port/livez")"; done
 refuse "keelson doctor" "is missing|are missing" "$(on keelson doctor 2>&1)"
 
+step "an Ingress on the carried HAProxy"
+! on sh -c "command -v haproxy" || fail "the host has HAProxy"
+must keelson ingress on
+kubectl create ingress web --rule='/*=web:80' >/dev/null || fail "an Ingress"
+until_output 60 "the Ingress responds" '^keelson demo 1' in_network curl -sS -m 5 "http://$network.2"
+expect "HAProxy's source" '^haproxy 3\..*: source ' "$(cat "$root/usr/local/share/doc/keelson/haproxy/CARRIED")"
+grep -qi 'license' "$root/usr/local/share/doc/keelson/haproxy/haproxy" || fail "the license of HAProxy is missing"
+
 step "install again while it runs"
 echo lib/keelson/obsolete >>"$root/usr/local/lib/keelson/files" && touch "$root/usr/local/lib/keelson/obsolete"
 must "/root/$archive/install.sh"

@@ -109,9 +109,9 @@ static const struct config_options options = {.directory = "/state",
 
 static void print_all(const struct model *m, const struct gateways *g, struct buf *out)
 {
-    struct slots slots = {.rows = {.entries = NULL}};
-    slots_lay(&slots, &m->backends);
-    config_main(m, g, &options, &slots, out);
+    struct servers servers = {.rows = {.entries = NULL}};
+    servers_lay(&servers, &m->backends);
+    config_main(m, g, &options, &servers, out);
     struct map files = {0};
     struct map_entry *e;
     config_files(m, g, &files);
@@ -133,7 +133,7 @@ static void print_all(const struct model *m, const struct gateways *g, struct bu
         buf_printf(out, "%.*s %.*s: %s: %s\n", SLICE_ARGS(json_string_at(m->problems[i].object, "kind")),
                    SLICE_ARGS(json_string_at(m->problems[i].object, "metadata.name")), m->problems[i].reason,
                    m->problems[i].message);
-    slots_release(&slots);
+    servers_release(&servers);
 }
 
 /* Each condition as a line, under the names on the way to it. */
@@ -336,50 +336,60 @@ struct pods {
 static void set_pods(struct pods *p, const char **servers, size_t count)
 {
     p->backends.arena = &p->arena;
-    p->web = (struct backend){.name = "ns_web_80", .section = "", .servers = servers, .server_count = count};
+    p->web = (struct backend){
+        .name = "ns_web_80", .section = "", .server_options = " proto h2", .servers = servers, .server_count = count};
     map_put(&p->backends.by_name, SLICE("ns_web_80"), &p->web);
 }
 
-static void pods_are_commands_while_there_is_room(void **state)
+static bool change_pods(struct servers *s, const struct backends *b, struct buf *commands)
 {
-    (void)state;
-    struct pods p = {0};
-    struct slots s = {0};
-    struct buf commands = {0}, text = {0};
-    const char *two[] = {"10.0.0.1:80", "10.0.0.2:80"}, *others[] = {"10.0.0.2:80", "10.0.0.3:80"};
-    const char *many[] = {"10.0.0.3:80", "10.0.0.4:80", "10.0.0.5:80", "10.0.0.6:80", "10.0.0.7:80"};
+    buf_reset(commands);
+    return servers_enable(s, b, commands) && servers_disable(s, b, commands);
+}
+
+static void pods_are_commands(UNUSED void **state)
+{
+    const char *two[] = {"10.0.0.1:80", "10.0.0.2:80"}, *others[] = {"10.0.0.2:80", "[fd00::3]:80"};
+    const struct {
+        const char **pods, *commands;
+    } steps[] = {
+        {two, ""},
+        {others, "add server ns_web_80/fd00::3:80 [fd00::3]:80 proto h2;enable server ns_web_80/fd00::3:80;"
+                 "disable server ns_web_80/10.0.0.1:80"},
+        {two, "enable server ns_web_80/10.0.0.1:80;disable server ns_web_80/fd00::3:80"},
+    };
+    struct pods p = {};
+    SCOPED(servers_release) struct servers s = {};
+    SCOPED(buf_release) struct buf commands = {};
+
     set_pods(&p, two, 2);
-    assert_false(slots_change(&s, &p.backends, &commands)); /* a backend that nobody has laid out */
-    slots_lay(&s, &p.backends);
-    assert_true(slots_change(&s, &p.backends, &commands));
-    assert_int_equal(commands.size, 0);
-    set_pods(&p, others, 2);
-    assert_true(slots_change(&s, &p.backends, &commands));
-    assert_string_equal(commands.data,
-                        "set server ns_web_80/3 addr 10.0.0.3 port 80;set server ns_web_80/3 state ready;"
-                        "set server ns_web_80/1 state maint");
-    slots_print(&s, SLICE("ns_web_80"), &text);
-    assert_string_equal(text.data,
-                        "    server 1 0.0.0.0:1 disabled\n    server 2 10.0.0.2:80\n    server 3 10.0.0.3:80\n"
-                        "    server 4 0.0.0.0:1 disabled\n");
-    set_pods(&p, many, 5);
-    assert_false(slots_change(&s, &p.backends, &commands));
-    slots_lay(&s, &p.backends);
-    buf_reset(&commands);
-    set_pods(&p, NULL, 0);
-    assert_true(slots_change(&s, &p.backends, &commands));
-    assert_non_null(strstr(commands.data, "ns_web_80/5 state maint"));
-    const char *six[] = {"[fd00::2]:80"};
-    buf_reset(&commands);
-    set_pods(&p, six, 1);
-    assert_true(slots_change(&s, &p.backends, &commands));
-    assert_string_equal(commands.data,
-                        "set server ns_web_80/1 addr fd00::2 port 80;set server ns_web_80/1 state ready");
-    slots_release(&s);
+    assert_false(change_pods(&s, &p.backends, &commands)); /* a backend that nobody has laid out */
+    servers_lay(&s, &p.backends);
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+        set_pods(&p, steps[i].pods, 2);
+        assert_true(change_pods(&s, &p.backends, &commands));
+        assert_slice_equal(buf_slice(&commands), steps[i].commands);
+    }
+
+    assert_true(change_pods(&s, &(struct backends){}, &commands)); /* no rule has the backend any more */
+    assert_string_equal(commands.data, "disable server ns_web_80/10.0.0.1:80;disable server ns_web_80/10.0.0.2:80");
     map_release(&p.backends.by_name);
-    arena_clear(&p.arena);
-    buf_release(&commands);
-    buf_release(&text);
+}
+
+static void disabled_servers_are_limited(UNUSED void **state)
+{
+    struct pods p = {};
+    SCOPED(servers_release) struct servers s = {};
+    SCOPED(buf_release) struct buf commands = {};
+
+    set_pods(&p, NULL, 0);
+    servers_lay(&s, &p.backends);
+    for (int disabled = 0; disabled <= SERVERS_DISABLED_MAX + 2; disabled++) {
+        SCOPED_TEXT char *address = mem_printf("10.0.0.1:%d", disabled + 1);
+        set_pods(&p, (const char *[]){address}, 1);
+        assert_int_equal(change_pods(&s, &p.backends, &commands), disabled <= SERVERS_DISABLED_MAX + 1);
+    }
+    map_release(&p.backends.by_name);
 }
 
 static void new_backends_take_spares(UNUSED void **state)
@@ -387,24 +397,28 @@ static void new_backends_take_spares(UNUSED void **state)
     const char *pod = "10.0.0.1:80";
     struct backend all[7] = {{.name = "ns_old_80", .section = "    a\n"}};
     struct backends b = {0};
-    struct slots s = {0};
+    struct servers s = {0};
     struct buf commands = {0};
     char names[ARRAY_LEN(all)][16];
     map_put(&b.by_name, slice_str(all[0].name), &all[0]);
-    slots_lay(&s, &b);
+    servers_lay(&s, &b);
     for (size_t i = 1; i < ARRAY_LEN(all); i++) {
         (void)snprintf(names[i], sizeof names[i], "ns_new_%zu", i);
-        all[i] = (struct backend){
-            .name = names[i], .section = i == 6 ? "    b\n" : "    a\n", .servers = &pod, .server_count = 1};
+        all[i] = (struct backend){.name = names[i],
+                                  .section = i == 6 ? "    b\n" : "    a\n",
+                                  .server_options = "",
+                                  .servers = &pod,
+                                  .server_count = 1};
         map_put(&b.by_name, slice_str(names[i]), &all[i]);
-        assert_int_equal(slots_change(&s, &b, &commands), i <= 4); /* the fifth finds none, the sixth none that fits */
+        assert_int_equal(servers_enable(&s, &b, &commands),
+                         i <= 4); /* the fifth finds none, the sixth none that fits */
         if (i == 1)
-            assert_string_equal(commands.data, "add map routes.map ns_new_1 spare-1;set server spare-1/1 addr "
-                                               "10.0.0.1 port 80;set server spare-1/1 state ready");
+            assert_string_equal(commands.data, "add map routes.map ns_new_1 spare-1;add server spare-1/10.0.0.1:80 "
+                                               "10.0.0.1:80;enable server spare-1/10.0.0.1:80");
         if (i == 5)
-            slots_lay(&s, &b);
+            servers_lay(&s, &b);
     }
-    slots_release(&s);
+    servers_release(&s);
     map_release(&b.by_name);
     buf_release(&commands);
 }
@@ -413,7 +427,7 @@ static void commands_stand_in_lines_that_can_be_read(void **state)
 {
     (void)state;
     struct pods p = {0};
-    struct slots s = {0};
+    struct servers s = {0};
     struct buf commands = {0};
     const char *before[400], *after[400];
     for (int i = 0; i < 400; i++) {
@@ -421,15 +435,17 @@ static void commands_stand_in_lines_that_can_be_read(void **state)
         after[i] = mem_printf("10.1.%d.%d:8080", i / 200, i % 200);
     }
     set_pods(&p, before, 400);
-    slots_lay(&s, &p.backends);
-    set_pods(&p, after, 100); /* as many as there is room for */
-    assert_true(slots_change(&s, &p.backends, &commands));
+    servers_lay(&s, &p.backends);
+    set_pods(&p, after, 100);
+    assert_true(change_pods(&s, &p.backends, &commands));
+    const char *const verbs[] = {"add", "enable"};
     size_t lines = 0, words = 0;
     for (struct slice rest = buf_slice(&commands); rest.size > 0; lines++) {
         struct slice line = slice_cut(&rest, '\n');
         assert_in_range(line.size, 1, COMMAND_LINE_BYTES_MAX);
         for (; line.size > 0; words++)
-            assert_true(slice_has_prefix(slice_cut(&line, ';'), SLICE("set server ns_web_80/")));
+            assert_true(
+                slice_has_prefix(slice_cut(&line, ';'), slice_str(words >= 200 ? "disable" : verbs[words % 2])));
     }
     assert_in_range(lines, 3, 8);
     assert_int_equal(words, 100 * 2 + 400);
@@ -437,7 +453,7 @@ static void commands_stand_in_lines_that_can_be_read(void **state)
         mem_free((void *)(uintptr_t)before[i]);
         mem_free((void *)(uintptr_t)after[i]);
     }
-    slots_release(&s);
+    servers_release(&s);
     map_release(&p.backends.by_name);
     buf_release(&commands);
 }
@@ -481,16 +497,6 @@ static void rules_change_by_commands(UNUSED void **state)
     route_map_release(&new);
     buf_release(&commands);
     buf_release(&order);
-}
-
-static void answers(void **state)
-{
-    (void)state;
-    assert_true(slots_accepted(SLICE("\n\n")));
-    assert_true(slots_accepted(SLICE("IP changed from '0.0.0.0' to '10.0.0.1', port changed from '1' to '80' by 'stats "
-                                     "socket command'\n\n\nno need to change the addr, no need to change the port by "
-                                     "'stats socket command'\n\n")));
-    assert_false(slots_accepted(SLICE("\nNo such server.\n\n")));
 }
 
 /* --- certificates --- */
@@ -564,6 +570,30 @@ static struct map files_of(const char *text)
     return files;
 }
 
+#define COMMIT(file) "show ssl cert *" file ";commit ssl cert " file ";show ssl cert " file "\n"
+
+static void effects_confirm_certificates(UNUSED void **state)
+{
+    static const struct {
+        const char *line, *response;
+        bool confirms;
+    } cases[] = {
+        {COMMIT("/s/d"), "SHA1 FingerPrint: AB\n\nAny words\n\nSHA1 FingerPrint: AB\n", true},
+        {COMMIT("/s/d"), "SHA1 FingerPrint: AB\n\nSuccess!\n\nSHA1 FingerPrint: CD\n", false},
+        {COMMIT("/s/d"), "SHA1 FingerPrint: AB\n\nSuccess!\n", false},
+        {"show ssl crt-list -n /s/l.list", "# /s/l.list\n/s/d:1\n/s/a:2 x\n", true},
+        {"show ssl crt-list -n /s/l.list", "# /s/l.list\n/s/d:1 x:2\n/s/a:12\n", false},
+        {"enable server a/b", "Any words\n", true},
+    };
+    SCOPED(files_release) struct map files = files_of("l.list=d\na x\n");
+    SCOPED(certificate_lists_release) struct certificate_lists lists = {};
+
+    certificate_lists_lay(&lists, &files);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        assert_int_equal(certificate_lists_confirms(&lists, slice_str(cases[i].line), slice_str(cases[i].response)),
+                         cases[i].confirms);
+}
+
 static void certificates_change_by_commands(UNUSED void **state)
 {
     static const struct {
@@ -571,10 +601,12 @@ static void certificates_change_by_commands(UNUSED void **state)
     } steps[] = {
         {"l.list=d\na x\n;d=D\n;a=A\n", NULL},
         {"l.list=d\na x\n;d=D\n;a=A\n", ""},
-        {"l.list=d\na x\n;d=E\n;a=A\n", "set ssl cert /s/d <<\nE\n\ncommit ssl cert /s/d\n"},
+        {"l.list=d\na x\n;d=E\n;a=A\n", "set ssl cert /s/d <<\nE\n\n" COMMIT("/s/d")},
         {"l.list=d\nb y\na x z\n;d=E\n;a=A\n;b=B\n",
-         "new ssl cert /s/b\nset ssl cert /s/b <<\nB\n\ncommit ssl cert /s/b\nadd ssl crt-list /s/l.list <<\n/s/b y\n\n"
-         "add ssl crt-list /s/l.list <<\n/s/a x z\n\ndel ssl crt-list /s/l.list /s/a:2\n"},
+         "new ssl cert /s/b\nset ssl cert /s/b <<\nB\n\n" COMMIT(
+             "/s/b") "add ssl crt-list /s/l.list <<\n/s/b y\n\n"
+                     "add ssl crt-list /s/l.list <<\n/s/a x z\n\nshow ssl crt-list -n /s/l.list\ndel ssl crt-list "
+                     "/s/l.list /s/a:2\n"},
         {"l.list=d\nb y\n;d=E\n;b=B\n", "del ssl crt-list /s/l.list /s/a:4\ndel ssl cert /s/a\n"},
         {"l.list=d\nb [ca-file c] y\n;d=E\n;b=B\n", NULL},
         {"l.list=d\nb y\nb y\n;d=E\n;b=B\n", NULL},
@@ -755,13 +787,15 @@ int main(void)
         cmocka_unit_test(without_a_class),
         cmocka_unit_test(gateway_lists_have_limits),
         cmocka_unit_test(times_of_conditions),
-        cmocka_unit_test(pods_are_commands_while_there_is_room),
+        cmocka_unit_test(pods_are_commands),
+        cmocka_unit_test(disabled_servers_are_limited),
         cmocka_unit_test(new_backends_take_spares),
         cmocka_unit_test(commands_stand_in_lines_that_can_be_read),
         cmocka_unit_test(rules_change_by_commands),
-        cmocka_unit_test(answers),
+
         cmocka_unit_test(broken_certificates_are_told),
         cmocka_unit_test(certificates_change_by_commands),
+        cmocka_unit_test(effects_confirm_certificates),
         cmocka_unit_test(exactly_the_refused_objects_are_omitted),
         cmocka_unit_test(addresses_of_nodes),
     };
