@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/buf.h"
+#include "common/env/net_peer.h"
 #include "common/http/http_gateway.h"
 #include "common/ip.h"
 #include "common/mem.h"
@@ -1137,6 +1138,7 @@ static void net_close_(struct net_conn *c, bool flush_first)
 struct uv_datagram {
     struct uv_net *net;
     struct net_datagram *datagram; /* NULL when opening failed */
+    bool has_peer;
     uv_udp_t udp;
 };
 
@@ -1156,29 +1158,43 @@ static void datagram_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret
     *ret = uv_buf_init(u->net->read_buffer, sizeof u->net->read_buffer);
 }
 
-/* Errors are of single packets (a port unreachable): the socket goes on. */
+/* Without a peer, errors are of single packets: the socket goes on. */
 static void datagram_received(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const struct sockaddr *from, unsigned flags)
 {
     struct uv_datagram *u = udp->data;
     char text[NET_ADDRESS_MAX];
+    if (n < 0 && u->has_peer && !uv_is_closing((uv_handle_t *)udp)) {
+        (void)uv_udp_recv_stop(udp); /* the queued error would wake the loop for ever */
+        u->datagram->on_receive(u->datagram, "", SLICE(""));
+    }
     if (n <= 0 || from == NULL || (flags & UV_UDP_PARTIAL) != 0 || uv_is_closing((uv_handle_t *)udp))
         return;
     print_address(from, text);
     u->datagram->on_receive(u->datagram, text, slice_of(buffer->base, (size_t)n));
 }
 
+/* Without IP_RECVERR, the kernel hides that a host or a network is unreachable. */
+static int datagram_connect(uv_udp_t *udp, const struct sockaddr_storage *peer)
+{
+    const struct sockaddr_storage any = {.ss_family = peer->ss_family};
+    const int rv = uv_udp_bind(udp, (const struct sockaddr *)&any, UV_UDP_LINUX_RECVERR);
+    return rv != 0 ? rv : uv_udp_connect(udp, (const struct sockaddr *)peer);
+}
+
 static int net_datagram_open_(void *impl, struct net_datagram *d, const char *text, struct err *reterr)
 {
     struct uv_net *net = impl;
     struct sockaddr_storage address;
-    int rv = uv_net_address(text, &address, reterr);
+    const bool has_peer = text[0] == NET_PEER_MARK;
+    int rv = uv_net_address(text + has_peer, &address, reterr);
     if (rv != 0)
         return rv;
     struct uv_datagram *u = NEW(struct uv_datagram);
+    u->has_peer = has_peer;
     u->net = net;
     uv_udp_init(net->uv, &u->udp);
     u->udp.data = u;
-    rv = uv_udp_bind(&u->udp, (struct sockaddr *)&address, 0);
+    rv = has_peer ? datagram_connect(&u->udp, &address) : uv_udp_bind(&u->udp, (struct sockaddr *)&address, 0);
     if (rv == 0)
         rv = uv_udp_recv_start(&u->udp, datagram_buffer, datagram_received);
     if (rv != 0) {
@@ -1197,7 +1213,7 @@ static void net_datagram_send_(struct net_datagram *d, const char *to, struct sl
     uv_buf_t part = uv_buf_init((char *)bytes.data, (unsigned)bytes.size);
     if (uv_is_closing((uv_handle_t *)&u->udp) || bytes.size > NET_DATAGRAM_MAX || uv_net_address(to, &address, NULL) != 0)
         return;
-    (void)uv_udp_try_send(&u->udp, &part, 1, (struct sockaddr *)&address); /* not taken: lost, which senders must expect */
+    (void)uv_udp_try_send(&u->udp, &part, 1, u->has_peer ? NULL : (struct sockaddr *)&address); /* not taken: lost */
 }
 
 static void net_datagram_close_(struct net_datagram *d)

@@ -2,18 +2,22 @@
  *
  *   received ──▶ in the zone ────────────────▶ answered
  *        └─────▶ foreign, or an alias that leads out ──▶ forward: asked upstream ──▶ answered
- *                                                          │ no answer yet: the next server, too; none in time: failed
- * A forward has a socket of its own, so that neither its port nor its number can be guessed from outside. Questions
+ *                                                          │ no answer yet: the next server, too
+ *                                                          │ a server fails: the next one at once (RFC 1034, 5.3.3)
+ *                                                          │ all have failed, or none answers in time: failed
+ * A forward has sockets of its own, so that neither its ports nor its number can be guessed from outside. Questions
  * over TCP are forwarded over TCP: their answers may be larger than a datagram. */
 #include "common/base.h"
 
 #include "common/closing.h"
+#include "common/env/net_peer.h"
 #include "common/mem.h"
 #include "netproxy/dns/dns.h"
 #include "netproxy/dns/dns_cache.h"
 #include "netproxy/dns/dns_wire.h"
 #include "netproxy/services/model.h"
 
+#include <limits.h>
 #include <stdio.h>
 
 #define QUESTION_BYTES_MAX 4096 /* of a client, over TCP as well */
@@ -69,20 +73,22 @@ struct forward {
     uint64_t configuration; /* the number of the one that chose the group */
     uint64_t began_ms;
     struct list link;
-    struct net_datagram sockets[IP_FAMILIES]; /* a datagram's: one for the servers of each family that were asked */
+    struct net_datagram sockets[DNS_UPSTREAMS_MAX]; /* a datagram's: one for each server that was asked */
     struct net_conn conn;       /* a TCP client's */
     struct timer wait;
     struct buf asked;           /* what is sent, under our number */
     struct buf original;        /* what the client sent */
     struct buf in;              /* from the connection */
+    struct buf declined;        /* the latest response that reports a failure */
     struct peer from;
     const struct dns_record *aliases[ALIASES_MAX];
     struct buf alias_text; /* owns what `aliases` borrow: the zone may change meanwhile */
     struct dns_record alias_copies[ALIASES_MAX];
     size_t alias_count;
     size_t answer_bytes;
-    size_t upstream, attempts; /* the last one that was asked; how often one was */
-    bool tcp, socket_open[IP_FAMILIES], conn_open, replied, done;
+    size_t upstream;                    /* the last one that was asked */
+    bool has_failed[DNS_UPSTREAMS_MAX]; /* it is not asked again */
+    bool tcp, socket_open[DNS_UPSTREAMS_MAX], conn_open, replied, done;
 };
 
 struct dns {
@@ -228,8 +234,9 @@ static void reply_aliases(struct dns *d, const struct peer *to, struct slice pac
 static void forward_free(struct forward *f)
 {
     struct dns *d = f->dns;
-    if (f->socket_open[IP_V4] || f->socket_open[IP_V6] || f->conn_open)
-        return;
+    for (size_t i = 0; i < DNS_UPSTREAMS_MAX; i++)
+        if (f->socket_open[i] || f->conn_open)
+            return;
     list_remove(&f->link);
     d->forward_count--;
     group_unref(f->group);
@@ -237,6 +244,7 @@ static void forward_free(struct forward *f)
     buf_release(&f->original);
     buf_release(&f->alias_text);
     buf_release(&f->in);
+    buf_release(&f->declined);
     mem_free(f);
     end_if_closed(d);
 }
@@ -247,7 +255,7 @@ static void forward_end(struct forward *f)
         return;
     f->done = true;
     loop_timer_stop(&f->dns->env->loop, &f->wait);
-    for (size_t i = 0; i < IP_FAMILIES; i++)
+    for (size_t i = 0; i < DNS_UPSTREAMS_MAX; i++)
         if (f->socket_open[i])
             net_datagram_close(&f->dns->env->net, &f->sockets[i]);
     if (f->conn_open)
@@ -257,63 +265,98 @@ static void forward_end(struct forward *f)
 
 static bool client_waits(const struct forward *f) { return !f->replied && (!f->tcp || f->from.client != NULL); }
 
-static void reply_failure(struct forward *f)
+/* Another server's response, under the client's own number. Empty: there is none. */
+static void reply_with(struct forward *f, struct slice message)
 {
-    if (client_waits(f))
-        reply_aliases(f->dns, &f->from, buf_slice(&f->original), f->aliases, f->alias_count, f->answer_bytes);
+    SCOPED(buf_release) struct buf out = {};
+    const bool waits = client_waits(f);
     f->replied = true;
-}
+    if (!waits)
+        return;
 
-static void forward_fail(struct forward *f)
-{
-    reply_failure(f);
-    forward_end(f);
-}
-
-/* Its answer, under the client's own number. */
-static void forward_answer(struct forward *f, struct slice message)
-{
-    struct buf out = {0};
-    if (f->alias_count > 0) {
-        if (dns_wire_join(buf_slice(&f->original), f->aliases, f->alias_count, message, f->answer_bytes, &out) != 0) {
-            buf_release(&out);
-            forward_fail(f);
-            return;
-        }
-    } else {
+    if (message.size > 0 && f->alias_count == 0) {
         buf_append_slice(&out, message);
         memcpy(out.data, f->original.data, 2);
+    } else if (message.size == 0 ||
+               dns_wire_join(buf_slice(&f->original), f->aliases, f->alias_count, message, f->answer_bytes, &out) != 0) {
+        reply_aliases(f->dns, &f->from, buf_slice(&f->original), f->aliases, f->alias_count, f->answer_bytes);
+        return;
     }
-    if (client_waits(f))
-        reply(f->dns, &f->from, buf_slice(&out));
-    buf_release(&out);
+    reply(f->dns, &f->from, buf_slice(&out));
+}
+
+static void forward_answer(struct forward *f, struct slice message)
+{
+    reply_with(f, message);
     forward_end(f);
 }
 
-static void heard(struct forward *f, size_t upstream, struct slice message)
+static void forward_fail(struct forward *f) { forward_answer(f, buf_slice(&f->declined)); }
+
+static void remember(const struct forward *f, struct slice message)
 {
     struct dns *d = f->dns;
-    f->group->upstreams[upstream].unanswered = 0;
-    f->group->lost = 0;
     if (f->configuration == d->configuration)
         dns_cache_put(&d->cache, f->tcp, buf_slice(&f->asked), message, clock_monotonic_ms(&d->env->clock));
-    forward_answer(f, message);
 }
 
-static bool is_answer(const struct forward *f, struct slice message)
+/* False: this server has failed, and the forward goes on. A server that fails for some names keeps its place, because
+ * the next one may not know its private names. */
+static bool heard(struct forward *f, size_t upstream, struct slice message, enum dns_verdict verdict)
 {
-    return message.size >= DNS_HEADER_BYTES && memcmp(message.data, f->asked.data, 2) == 0 &&
-           ((uint8_t)message.data[2] & 0x80) != 0;
+    SCOPED(buf_release) struct buf cut = {};
+    f->group->upstreams[upstream].unanswered = 0;
+    f->group->lost = 0;
+    if (verdict == DNS_CUT) {
+        dns_wire_cut(message, &cut);
+        message = buf_slice(&cut);
+    }
+    if (verdict == DNS_USABLE || verdict == DNS_CUT) {
+        remember(f, message);
+        forward_answer(f, message);
+        return true;
+    }
+
+    f->has_failed[upstream] = true;
+    if (verdict == DNS_DECLINED) {
+        buf_reset(&f->declined);
+        buf_append_slice(&f->declined, message);
+    } else if (verdict == DNS_MISMATCHED && f->declined.size == 0) { /* as CoreDNS */
+        (void)dns_wire_answer(buf_slice(&f->asked), DNS_BAD_FORMAT, NULL, 0, NULL, DNS_PLAIN_BYTES, &f->declined); /* it has parsed */
+    }
+    return false;
 }
 
-static void on_datagram(struct net_datagram *socket, const char *from, struct slice bytes)
+static void note_silence(struct forward *f, size_t upstream)
+{
+    f->group->upstreams[upstream].unanswered++;
+    f->dns->unanswered++;
+}
+
+static void forward_ask(struct forward *f);
+
+static void next_upstream(struct forward *f)
+{
+    f->upstream = (f->upstream + 1) % f->group->count;
+    forward_ask(f);
+}
+
+static void on_datagram(struct net_datagram *socket, UNUSED const char *from, struct slice bytes)
 {
     struct forward *f = socket->data;
-    for (size_t i = 0; i < f->group->count; i++)
-        if (!f->done && strcmp(from, f->group->upstreams[i].address) == 0 && is_answer(f, bytes)) {
-            heard(f, i, bytes);
-            return;
-        }
+    const size_t upstream = (size_t)(socket - f->sockets);
+    const enum dns_verdict verdict = dns_wire_judge(buf_slice(&f->asked), bytes, true);
+    if (f->done || (bytes.size > 0 && verdict == DNS_UNRELATED))
+        return;
+
+    if (bytes.size == 0) { /* ICMP */
+        note_silence(f, upstream);
+        f->has_failed[upstream] = true;
+    } else if (heard(f, upstream, bytes, verdict)) {
+        return;
+    }
+    if (upstream == f->upstream)
+        next_upstream(f);
 }
 
 static void on_socket_closed(struct net_datagram *socket)
@@ -321,16 +364,6 @@ static void on_socket_closed(struct net_datagram *socket)
     struct forward *f = socket->data;
     f->socket_open[socket - f->sockets] = false;
     forward_free(f);
-}
-
-static void forward_ask(struct forward *f);
-
-static void next_upstream(struct forward *f)
-{
-    f->group->upstreams[f->upstream].unanswered++;
-    f->dns->unanswered++;
-    f->upstream = (f->upstream + 1) % f->group->count;
-    forward_ask(f);
 }
 
 static void upstream_opened(struct net_conn *c)
@@ -348,9 +381,8 @@ static void upstream_read(struct net_conn *c, struct slice bytes)
     if (f->in.size < 2 || f->in.size < 2 + (size_t)be16_at(f->in.data))
         return;
     struct slice message = slice_of(f->in.data + 2, be16_at(f->in.data));
-    if (is_answer(f, message))
-        heard(f, f->upstream, message);
-    else
+    const enum dns_verdict verdict = dns_wire_judge(buf_slice(&f->asked), message, false);
+    if (verdict == DNS_UNRELATED || !heard(f, f->upstream, message, verdict))
         net_close(&f->dns->env->net, c, false); /* the next server, or the end */
 }
 
@@ -363,6 +395,9 @@ static void upstream_closed(struct net_conn *c, const struct err *why)
         forward_free(f);
         return;
     }
+    if (!f->has_failed[f->upstream])
+        note_silence(f, f->upstream);
+    f->has_failed[f->upstream] = true;
     next_upstream(f);
 }
 
@@ -377,18 +412,27 @@ static size_t first_upstream(const struct group *g, uint64_t now_ms)
     return 0;
 }
 
+/* False: this machine lacks the server's family, or a route to it. */
 static bool send_datagram(struct forward *f, const char *to)
 {
-    const enum ip_family family = to[0] == '[' ? IP_V6 : IP_V4;
-    struct net_datagram *socket = &f->sockets[family];
-    if (!f->socket_open[family]) {
+    struct net_datagram *socket = &f->sockets[f->upstream];
+    bool *is_open = &f->socket_open[f->upstream];
+    if (!*is_open) {
         *socket = (struct net_datagram){.on_receive = on_datagram, .on_close = on_socket_closed, .data = f};
-        f->socket_open[family] =
-            net_datagram_open(&f->dns->env->net, socket, family == IP_V6 ? "[::]:0" : "0.0.0.0:0", NULL) == 0;
+        *is_open = net_datagram_connect(&f->dns->env->net, socket, to, NULL) == 0;
     }
-    if (f->socket_open[family])
+    if (*is_open)
         net_datagram_send(&f->dns->env->net, socket, to, buf_slice(&f->asked));
-    return f->socket_open[family];
+    return *is_open;
+}
+
+/* The servers that have not failed, and have been late fewer times in a row than `late_max`. */
+static unsigned count_hopes(const struct forward *f, unsigned late_max)
+{
+    unsigned count = 0;
+    for (size_t i = 0; i < f->group->count; i++)
+        count += !f->has_failed[i] && f->group->upstreams[i].unanswered < late_max;
+    return count;
 }
 
 /* Datagrams go to the servers in turn until the time is over. Over TCP each server has one attempt. Servers that seem
@@ -399,22 +443,28 @@ static void forward_ask(struct forward *f)
     struct dns *d = f->dns;
     struct group *g = f->group;
     const uint64_t now_ms = clock_monotonic_ms(&d->env->clock), waited_ms = now_ms - f->began_ms;
-    if (waited_ms >= DNS_FORWARD_WAIT_MS || (f->tcp && f->attempts == g->count) || d->close.begun) {
-        g->lost += g->lost < LOST_QUESTIONS && waited_ms >= DNS_FORWARD_WAIT_MS;
+    const unsigned hopes = count_hopes(f, UINT_MAX);
+    if (waited_ms >= DNS_FORWARD_WAIT_MS || hopes == 0 || d->close.begun) {
+        g->lost += g->lost < LOST_QUESTIONS && waited_ms >= DNS_FORWARD_WAIT_MS && f->declined.size == 0;
+        if (f->declined.size > 0)
+            remember(f, buf_slice(&f->declined));
         forward_fail(f);
         return;
     }
-    if (g->lost >= LOST_QUESTIONS && waited_ms >= DNS_UPSTREAM_WAIT_MS / 2)
-        reply_failure(f);
+    const bool seem_dead = g->lost >= LOST_QUESTIONS || (f->declined.size > 0 && count_hopes(f, SILENT_QUESTIONS) == 0);
+    if (seem_dead && waited_ms >= DNS_UPSTREAM_WAIT_MS / 2)
+        reply_with(f, buf_slice(&f->declined));
+    while (f->has_failed[f->upstream])
+        f->upstream = (f->upstream + 1) % g->count;
     struct upstream *u = &g->upstreams[f->upstream];
     const unsigned left_ms = (unsigned)(DNS_FORWARD_WAIT_MS - waited_ms);
-    const unsigned wait_ms = f->tcp ? left_ms / (unsigned)(g->count - f->attempts) : MIN(left_ms, (unsigned)DNS_UPSTREAM_WAIT_MS);
+    const unsigned wait_ms = f->tcp ? left_ms / hopes : MIN(left_ms, (unsigned)DNS_UPSTREAM_WAIT_MS);
     u->asked_ms = now_ms;
-    f->attempts++;
     loop_timer_start(&d->env->loop, &f->wait, wait_ms);
     if (!f->tcp) {
-        if (!send_datagram(f, u->address)) /* this machine lacks its family */
-            loop_timer_start(&d->env->loop, &f->wait, f->attempts < g->count ? 0 : wait_ms);
+        f->has_failed[f->upstream] = !send_datagram(f, u->address);
+        if (f->has_failed[f->upstream])
+            loop_timer_start(&d->env->loop, &f->wait, 0);
         return;
     }
     buf_reset(&f->in);
@@ -431,6 +481,7 @@ static void forward_waited(struct timer *t)
         net_close(&f->dns->env->net, &f->conn, false);
         return;
     }
+    note_silence(f, f->upstream);
     next_upstream(f);
 }
 

@@ -4,6 +4,7 @@
 #include "netproxy/dns/dns_wire.h"
 #include "common/ip.h"
 
+#include <ctype.h>
 #include <ldns/ldns.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -322,6 +323,8 @@ static bool each_record(struct slice m, void (*each)(void *arg, unsigned section
 struct lifetime {
     struct slice message;
     uint32_t answers, nothing; /* UINT32_MAX: none says it */
+    unsigned type;             /* of the question */
+    bool has_type;
 };
 
 /* The last number of a zone's SOA is how long nothing may be kept. */
@@ -329,8 +332,9 @@ static void take_lifetime(void *arg, unsigned section, size_t at)
 {
     struct lifetime *l = arg;
     const char *record = l->message.data + at;
-    const uint32_t own = be32_at(record + 4);
+    const uint32_t own = be32_at(record + 4) > INT32_MAX ? 0 : be32_at(record + 4); /* RFC 2181, 8 */
     const size_t size = be16_at(record + RECORD_FIXED_BYTES - 2);
+    l->has_type |= section == 0 && (be16_at(record) == l->type || l->type == DNS_ANY);
     if (section == 0)
         l->answers = MIN(l->answers, own);
     else if (section == 1 && be16_at(record) == DNS_SOA && size >= 4)
@@ -342,15 +346,22 @@ bool dns_wire_is_nothing(struct slice answer)
     return (answer.data[3] & 15) == DNS_NXDOMAIN || be16_at(answer.data + ANSWER_COUNT_AT) == 0;
 }
 
+/* Aliases that end without a record of the type are a negative response (RFC 2308, 2.2). */
 unsigned dns_wire_lifetime(struct slice answer)
 {
-    struct lifetime l = {answer, UINT32_MAX, UINT32_MAX};
-    if (!each_record(answer, take_lifetime, &l) || ((uint8_t)answer.data[2] & FLAG_CUT) != 0 ||
-        ((answer.data[3] & 15) != DNS_OK && (answer.data[3] & 15) != DNS_NXDOMAIN))
+    const size_t name_end = skip_name(answer, DNS_HEADER_BYTES);
+    if (name_end == 0 || name_end + QUESTION_TAIL_BYTES > answer.size)
         return 0;
-    if (dns_wire_is_nothing(answer))
-        return l.nothing == UINT32_MAX ? 0 : MIN(l.nothing, l.answers);
-    return l.answers;
+
+    struct lifetime l = {answer, UINT32_MAX, UINT32_MAX, .type = be16_at(answer.data + name_end)};
+    const unsigned code = answer.data[3] & 15;
+    if (!each_record(answer, take_lifetime, &l) || ((uint8_t)answer.data[2] & FLAG_CUT) != 0)
+        return 0;
+    if (code == DNS_SERVER_FAILED || code == DNS_NOT_IMPLEMENTED)
+        return DNS_FAILURE_TTL_S;
+    if (code == DNS_OK && l.has_type)
+        return l.answers;
+    return (code != DNS_OK && code != DNS_NXDOMAIN) || l.nothing == UINT32_MAX ? 0 : MIN(l.nothing, l.answers);
 }
 
 struct aging {
@@ -375,7 +386,7 @@ void dns_wire_age(struct buf *answer, unsigned seconds)
     (void)each_record(buf_slice(answer), age, &(struct aging){answer, seconds}); /* it was whole when it was kept */
 }
 
-/* --- what servers outside know about an alias: over ldns --- */
+/* --- responses that are checked or joined to an alias: over ldns --- */
 
 static ldns_pkt *parse(struct slice packet)
 {
@@ -383,6 +394,61 @@ static ldns_pkt *parse(struct slice packet)
     if (packet.size < DNS_HEADER_BYTES || packet.size > ANSWER_BYTES_MAX)
         return NULL;
     return ldns_wire2pkt(&p, (const uint8_t *)packet.data, packet.size) == LDNS_STATUS_OK ? p : NULL;
+}
+
+static bool has_question(struct slice response, struct slice query, size_t end)
+{
+    if (be16_at(response.data + 4) != 1 || response.size < end)
+        return false;
+    for (size_t at = DNS_HEADER_BYTES; at < end - QUESTION_TAIL_BYTES; at++)
+        if (tolower((uint8_t)response.data[at]) != tolower((uint8_t)query.data[at]))
+            return false;
+    return memcmp(response.data + end - QUESTION_TAIL_BYTES, query.data + end - QUESTION_TAIL_BYTES, QUESTION_TAIL_BYTES) == 0;
+}
+
+/* A server without recursion refers to others, which a pod's resolver would take for the absence of records. */
+static bool is_declined(const ldns_pkt *p)
+{
+    const unsigned code = ldns_pkt_get_rcode(p);
+    if (code != DNS_OK)
+        return code == DNS_BAD_FORMAT || code == DNS_SERVER_FAILED || code == DNS_NOT_IMPLEMENTED || code == DNS_REFUSED;
+
+    bool has_start = false;
+    for (size_t i = 0; i < ldns_rr_list_rr_count(ldns_pkt_authority(p)); i++)
+        has_start |= ldns_rr_get_type(ldns_rr_list_rr(ldns_pkt_authority(p), i)) == LDNS_RR_TYPE_SOA;
+    return ldns_pkt_ancount(p) == 0 && !has_start && !ldns_pkt_aa(p) && !ldns_pkt_ra(p) && !ldns_pkt_tc(p);
+}
+
+static void skip_record(UNUSED void *arg, UNUSED unsigned section, UNUSED size_t at) {}
+
+enum dns_verdict dns_wire_judge(struct slice query, struct slice response, bool is_datagram)
+{
+    const size_t end = skip_name(query, DNS_HEADER_BYTES) + QUESTION_TAIL_BYTES;
+    size_t offered;
+    if (response.size < DNS_HEADER_BYTES || memcmp(response.data, query.data, 2) != 0)
+        return DNS_UNRELATED;
+    if (((uint8_t)response.data[2] & FLAG_RESPONSE) == 0 || !has_question(response, query, end))
+        return DNS_MISMATCHED;
+
+    (void)read_offer(query, end, &offered); /* it has been read before */
+    if (is_datagram && response.size > MAX(offered, (size_t)DNS_PLAIN_BYTES))
+        return DNS_CUT;
+
+    ldns_pkt *p = each_record(response, skip_record, NULL) ? parse(response) : NULL;
+    if (p == NULL) /* some servers truncate within a record */
+        return is_datagram && ((uint8_t)response.data[2] & FLAG_CUT) != 0 ? DNS_CUT : DNS_MALFORMED;
+
+    const enum dns_verdict verdict = is_declined(p) ? DNS_DECLINED : DNS_USABLE;
+    ldns_pkt_free(p);
+    return verdict;
+}
+
+void dns_wire_cut(struct slice response, struct buf *out)
+{
+    buf_reset(out);
+    buf_append(out, response.data, skip_name(response, DNS_HEADER_BYTES) + QUESTION_TAIL_BYTES);
+    out->data[2] = (char)((uint8_t)out->data[2] | FLAG_CUT);
+    memset(out->data + ANSWER_COUNT_AT, 0, DNS_HEADER_BYTES - ANSWER_COUNT_AT);
 }
 
 static bool push(ldns_pkt *p, ldns_pkt_section section, const struct dns_record *r)
@@ -514,7 +580,8 @@ int dns_wire_follow(struct slice packet, const char *target, struct buf *out)
     }
     if (p != NULL) {
         ldns_pkt_set_id(p, ldns_pkt_id(query));
-        ldns_pkt_set_edns_udp_size(p, DNS_EDNS_BYTES);
+        if (ldns_pkt_edns(query)) /* a server may lack EDNS, and only the client knows to do without it */
+            ldns_pkt_set_edns_udp_size(p, DNS_EDNS_BYTES);
         rv = print(p, out);
     }
     ldns_pkt_free(p);

@@ -38,8 +38,23 @@ int dns_wire_answer(struct slice packet, enum dns_code code, const struct dns_re
  * ask for the others, so the response is not marked as truncated (RFC 2181, 9). */
 void dns_wire_add(const struct dns_record *const *records, size_t count, size_t bytes_max, struct buf *answer);
 
+#define DNS_FAILURE_TTL_S 5 /* as in CoreDNS' cache */
+
+enum dns_verdict {
+    DNS_UNRELATED, /* it is no response to this query */
+    DNS_USABLE,
+    DNS_CUT,      /* the client must ask again over TCP */
+    DNS_DECLINED, /* the server reports a failure, or does not resolve the name */
+    DNS_MISMATCHED,
+    DNS_MALFORMED,
+};
+
+/* What another server's message means for `query`, which dns_wire_parse has taken. */
+enum dns_verdict dns_wire_judge(struct slice query, struct slice response, bool is_datagram);
+void dns_wire_cut(struct slice response, struct buf *out); /* one that is DNS_CUT, without its records */
+
 /* For how many seconds an answer of somebody else may be kept: the least that its records say, or where there is nothing
- * what the zone says of that (RFC 2308). 0: not at all. */
+ * what the zone says of that (RFC 2308). SERVFAIL and NOTIMP have DNS_FAILURE_TTL_S. 0: not at all. */
 unsigned dns_wire_lifetime(struct slice answer);
 bool dns_wire_is_nothing(struct slice answer);         /* no such name, or no records of the type */
 void dns_wire_age(struct buf *answer, unsigned seconds); /* its records may be kept so much shorter */

@@ -196,6 +196,7 @@ group_network() {
     repeats ingress_differential
     repeats ingress_churn
     single tested waits 15 "the same DNS responses as CoreDNS" tests/differential/dns
+    single tested waits 15 "the same responses as CoreDNS when upstream servers fail" tests/differential/dns_failures
 }
 
 group_migration() {

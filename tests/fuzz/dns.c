@@ -50,6 +50,11 @@ static void forward(struct slice query, struct slice upstream, const struct dns_
 {
     struct dns_cache cache;
     struct buf out = {0};
+    const enum dns_verdict verdict = dns_wire_judge(query, upstream, true);
+    if (verdict == DNS_CUT) {
+        dns_wire_cut(upstream, &out);
+        check_response(query, &out, DNS_PLAIN_BYTES);
+    }
     if (upstream.size < DNS_HEADER_BYTES) /* dns.c drops it */
         return;
     dns_cache_init(&cache);

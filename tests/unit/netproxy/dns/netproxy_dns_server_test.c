@@ -22,6 +22,9 @@ struct fixture {
     struct timer wait;
     char listen[NET_ADDRESS_MAX], outside_address[NET_ADDRESS_MAX], silent_address[NET_ADDRESS_MAX];
     enum dns_code outside_code;
+    struct net_datagram first; /* at `silent_address` */
+    struct slice first_says;   /* flags and counts, and what follows the question; empty: its port is closed */
+    bool has_first;
     bool by_ipv6;   /* the server outside is at ::1; before it one of IPv4 is asked, which says nothing */
     unsigned asked; /* the server outside */
     unsigned again; /* so many more times the client asks */
@@ -50,6 +53,8 @@ static void finish(struct fixture *f)
         dns_metrics(f->dns, f->metrics);
     net_datagram_close(&f->env->net, &f->client);
     net_datagram_close(&f->env->net, &f->outside);
+    if (f->first_says.size > 0)
+        net_datagram_close(&f->env->net, &f->first);
     dns_close(f->dns, dns_ended, f);
 }
 
@@ -67,7 +72,7 @@ static void asked_outside(struct net_datagram *d, const char *from, struct slice
 {
     struct fixture *f = container_of(d, struct fixture, outside);
     struct buf out = {0};
-    dns_wire_refuse(bytes, f->outside_code, &out);
+    assert_ok(dns_wire_answer(bytes, f->outside_code, NULL, 0, NULL, 512, &out));
     net_datagram_send(&f->env->net, d, from, buf_slice(&out));
     buf_release(&out);
 }
@@ -85,8 +90,8 @@ static void open_dns(struct fixture *f, bool has_outside)
     dns_zone_put(&f->zone, SLICE("ns/away"), service, NULL, 0);
     json_doc_free(doc);
     if (has_outside)
-        o.upstreams[f->by_ipv6] = f->outside_address;
-    if (f->by_ipv6)
+        o.upstreams[f->by_ipv6 || f->has_first] = f->outside_address;
+    if (f->by_ipv6 || f->has_first)
         o.upstreams[0] = f->silent_address;
     assert_ok(dns_new(f->env, &o, &f->dns, NULL));
     dns_set_zone(f->dns, &f->zone);
@@ -219,11 +224,72 @@ static void nothing_is_remembered(void **state)
     ask_for_nothing(false);
 }
 
-/* A question has a socket for each family, and all of them are closed. */
+/* A question has a socket for each server, and all of them are closed. */
 static void servers_of_both_families(void **state)
 {
     (void)state;
     ask_for_nothing(true);
+}
+
+/* --- a first server that fails --- */
+
+#define FLAGS_AND_COUNTS 10
+
+static void asked_first(struct net_datagram *d, const char *from, struct slice bytes)
+{
+    const struct fixture *f = container_of(d, struct fixture, first);
+    SCOPED(buf_release) struct buf out = {};
+    buf_append_slice(&out, bytes);
+    memcpy(out.data + 2, f->first_says.data, FLAGS_AND_COUNTS);
+    buf_append_slice(&out, slice_from(f->first_says, FLAGS_AND_COUNTS));
+    net_datagram_send(&f->env->net, d, from, buf_slice(&out));
+}
+
+/* Only a closed port counts as silence. */
+static void assert_failover(struct slice first_says, struct slice question, enum dns_code second, enum dns_code wanted)
+{
+    SCOPED(buf_release) struct buf metrics = {};
+    struct fixture f = {.has_first = true, .first_says = first_says, .outside_code = second, .metrics = &metrics};
+    begin(&f, true, answered, asked_outside);
+    f.first = (struct net_datagram){.on_receive = asked_first, .on_close = ended};
+    if (first_says.size > 0)
+        assert_ok(net_datagram_open(&f.env->net, &f.first, f.silent_address, NULL));
+    net_datagram_send(&f.env->net, &f.client, f.listen, question);
+    uv_env_run(f.uv, NULL, NULL);
+
+    assert_true(f.answer.size > DNS_HEADER_BYTES);
+    assert_int_equal(f.answer.data[3] & 0x0f, wanted);
+    assert_non_null(
+        strstr(metrics.data, first_says.size > 0 ? "upstream_silent_total 0\n" : "upstream_silent_total 1\n"));
+    buf_release(&f.answer);
+    uv_env_free(f.uv);
+    dns_zone_release(&f.zone);
+}
+
+static void the_next_server_follows_a_failure(UNUSED void **state)
+{
+    const struct slice failures[] = {
+        SLICE("\x81\x81\0\1\0\0\0\0\0\0"),         /* FORMERR */
+        SLICE("\x81\x82\0\1\0\0\0\0\0\0"),         /* SERVFAIL */
+        SLICE("\x81\x84\0\1\0\0\0\0\0\0"),         /* NOTIMP */
+        SLICE("\x81\x85\0\1\0\0\0\0\0\0"),         /* REFUSED */
+        SLICE("\x81\x00\0\1\0\0\0\0\0\0"),         /* no recursion, and no records */
+        SLICE("\x81\x80\0\0\0\0\0\0\0\0"),         /* no question */
+        SLICE("\x81\x80\0\1\0\1\0\0\0\0\xc0\x0c"), /* a part of a record */
+        SLICE(""),
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(failures); i++) {
+        assert_failover(failures[i], SLICE(ASK_OUTSIDE), DNS_NXDOMAIN, DNS_NXDOMAIN);
+        assert_failover(failures[i], SLICE(ASK_AWAY), DNS_NXDOMAIN, DNS_NXDOMAIN);
+        assert_failover(failures[i], SLICE(ASK_OUTSIDE), DNS_REFUSED, DNS_REFUSED);
+    }
+}
+
+static void a_missing_name_or_a_truncation_is_final(UNUSED void **state)
+{
+    assert_failover(SLICE("\x81\x83\0\1\0\0\0\0\0\0"), SLICE(ASK_OUTSIDE), DNS_OK, DNS_NXDOMAIN);
+    assert_failover(SLICE("\x83\x80\0\1\0\1\0\0\0\0\xc0\x0c"), SLICE(ASK_OUTSIDE), DNS_NXDOMAIN, DNS_OK);
 }
 
 /* --- a slow server --- */
@@ -243,7 +309,7 @@ static void asked_slowly(struct net_datagram *d, const char *from, struct slice 
     struct fixture *f = container_of(d, struct fixture, outside);
     if (f->asked == ARRAY_LEN(f->late))
         return;
-    dns_wire_refuse(bytes, DNS_NXDOMAIN, &f->late[f->asked]);
+    assert_ok(dns_wire_answer(bytes, DNS_NXDOMAIN, NULL, 0, NULL, 512, &f->late[f->asked]));
     snprintf(f->late_to[f->asked++], NET_ADDRESS_MAX, "%s", from);
     if (f->asked == ARRAY_LEN(f->late))
         loop_timer_start(&f->env->loop, &f->delay, 1300);
@@ -317,6 +383,8 @@ int main(void)
         cmocka_unit_test(alias_to_no_name),
         cmocka_unit_test(nothing_is_remembered),
         cmocka_unit_test(servers_of_both_families),
+        cmocka_unit_test(the_next_server_follows_a_failure),
+        cmocka_unit_test(a_missing_name_or_a_truncation_is_final),
         cmocka_unit_test(late_responses_count),
         cmocka_unit_test(a_probe_fails_only_after_it_has_worked),
     };

@@ -510,7 +510,9 @@ static void kept_answers(void **state)
     assert_int_equal(c.hits_of_nothing, 1);
     assert_false(dns_cache_get(&c, false, query, 1000 + DNS_TTL_S * 1000, &got));
     assert_int_equal(c.responses.size, 0);
-    assert_ok(dns_wire_answer(query, DNS_SERVER_FAILED, NULL, 0, &soa, 512, &nothing));
+    assert_ok(dns_wire_answer(query, DNS_SERVER_FAILED, NULL, 0, NULL, 512, &nothing));
+    assert_int_equal(dns_wire_lifetime(buf_slice(&nothing)), 5); /* as in CoreDNS */
+    assert_ok(dns_wire_answer(query, DNS_REFUSED, NULL, 0, &soa, 512, &nothing));
     dns_cache_put(&c, false, query, buf_slice(&nothing), 1000);
     assert_int_equal(c.responses.size, 0);
     for (unsigned i = 0; i <= DNS_CACHE_RESPONSES_MAX; i++) { /* the oldest one goes */
