@@ -158,6 +158,7 @@ def objects():
         ingress("streamed", proxy_request_buffering="off"),
         ingress("outside-slow", "/=far", proxy_read_timeout=1),
         ingress("to-external", auth_url="http://far.default.svc.cluster.local:8004/auth"),
+        ingress("to-pods", auth_url="http://login.default.svc.cluster.local:8004/auth"),
         ingress("unlimited", proxy_body_size=0),
         ingress("grpc", "/=calls", backend_protocol="GRPC", proxy_body_size="2k"),
         ingress("spare", "/=empty", default_backend="two"),
@@ -549,6 +550,8 @@ def backends():
     check(get("outside.test/near"), 502)
     check(get("outside-slow.test/?delay=20"), 504)
     check(get("to-external.test/", {"X-Auth": "status=200"}))
+    check(get("to-pods.test/", {"X-Auth": "status=200"}), pod="one")
+    check(get("to-pods.test/", {"X-Auth": "status=401"}), 401)
     check(get("mirror.test/copied?a", method="POST", body=b"123"), pod="one")
     until(
         "the mirror",

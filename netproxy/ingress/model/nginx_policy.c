@@ -40,15 +40,12 @@ bool nginx_reference(struct work *w, const struct annotated *a, const char *name
     return false;
 }
 
-/* No outside server may respond in place of a deleted Service. */
-static bool names_missing_service(struct work *w, struct slice host)
+/* No outside server may respond in place of a Service. */
+static bool names_service(struct slice host)
 {
-    const struct slice name = slice_cut(&host, '.'), namespace = slice_cut(&host, '.');
-    if (!nginx_is_among(host, "svc svc.cluster.local svc.cluster.local."))
-        return false;
-
-    const char *key = arena_printf(&w->out->arena, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
-    return w->in->view.service(w->in->view.arg, slice_str(key)) == NULL;
+    (void)slice_cut(&host, '.');
+    (void)slice_cut(&host, '.');
+    return nginx_is_among(host, "svc svc.cluster.local svc.cluster.local.");
 }
 
 /* The name that a Service of type ExternalName stands for. Any other host stays as it is. */
@@ -80,9 +77,10 @@ void nginx_set_url(struct work *w, const struct annotated *a, struct json *objec
     const struct backend_variant variant = {.protocol = is_tls ? BACKEND_HTTPS : BACKEND_HTTP};
     const char *why = NULL;
     const char *backend = service == NULL ? NULL : backends_use(&w->out->backends, service, &variant, a->ingress, &why);
-    if (backend == NULL && names_missing_service(w, host)) {
+    if (backend == NULL && names_service(host)) {
         model_problem(w->out, a->ingress, "NoBackend",
-                      arena_printf(&w->out->arena, "the Service of %.*s is not found", SLICE_ARGS(host)));
+                      arena_printf(&w->out->arena, "the Service of %.*s is not found, or lacks the URL's port",
+                                   SLICE_ARGS(host)));
         backend = "unavailable";
     }
 

@@ -11,13 +11,58 @@ static struct json *numbered_port(struct json_doc *d, int64_t number)
     return port;
 }
 
+/* --- Services by their DNS names --- */
+
+/* A view in which a Service and its EndpointSlices have only these ports. */
+struct with_ports {
+    const struct view *view;
+    struct json_doc *doc;
+    struct json *ports;
+};
+
+static const struct json *service_with_ports(void *arg, struct slice key)
+{
+    const struct with_ports *p = arg;
+    struct json *service = json_copy(p->doc, p->view->service(p->view->arg, key));
+    json_set(p->doc, json_get(service, "spec"), "ports", json_alias(p->doc, p->ports));
+    return service;
+}
+
+static const struct json *slice_with_ports(void *arg, struct slice key, size_t *at)
+{
+    const struct with_ports *p = arg;
+    struct json *slice = json_share(p->doc, p->view->slice_next(p->view->arg, key, at));
+    if (slice != NULL)
+        json_set(p->doc, slice, "ports", json_alias(p->doc, p->ports));
+    return slice;
+}
+
+/* The name of a headless Service stands for its pods' addresses, so any port of theirs can follow it. */
+static const struct service_port *pods_port(struct work *w, struct slice namespace, struct slice name, int64_t port)
+{
+    SCOPED_TEXT char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    const struct json *service = w->in->view.service(w->in->view.arg, slice_str(key));
+    if (!slice_is(json_string_at(service, "spec.clusterIP"), "None") || port < 1 || port > UINT16_MAX)
+        return NULL;
+
+    struct with_ports p = {&w->in->view, w->out->doc, json_new_array(w->out->doc)};
+    const struct view view = {service_with_ports, slice_with_ports, .arg = &p};
+    const char *why;
+    json_append(p.ports, json_new_object(p.doc));
+    json_set_int(p.doc, json_element(p.ports, 0), "port", port);
+    return backends_find(&w->out->backends, &view, namespace, name, numbered_port(p.doc, port), &why);
+}
+
 const struct service_port *nginx_cluster_port(struct work *w, struct slice host, int64_t port)
 {
     const struct slice service = slice_cut(&host, '.'), namespace = slice_cut(&host, '.');
     const char *why;
     if (!slice_is(slice_cut(&host, '.'), "svc"))
         return NULL;
-    return backends_find(&w->out->backends, &w->in->view, namespace, service, numbered_port(w->out->doc, port), &why);
+
+    const struct service_port *listed =
+        backends_find(&w->out->backends, &w->in->view, namespace, service, numbered_port(w->out->doc, port), &why);
+    return listed != NULL ? listed : pods_port(w, namespace, service, port);
 }
 
 static const struct json *service_of(struct work *w, const struct json *ingress, struct slice name)

@@ -100,7 +100,13 @@ from_outside() { on 1 curl -sf -m 1 -H "Host: web.example" "http://$network.4"; 
 until_true 20 "it answers" from_outside
 its_address() { [ "$(kubectl get ingress web -o 'jsonpath={.status.loadBalancer.ingress[*].ip}')" = "$network.4" ]; }
 until_true 10 "the address of the Ingress" its_address
-echo 'ingress: {nginx: true, gatewayAPI: true}' >"$work/settings.yaml" && out=$(host 1 config apply "$work/settings.yaml" 2>&1) || fail "config apply: $out"
+echo 'ingress: {nginx: true, gatewayAPI: true}' >"$work/settings.yaml"
+kubectl create configmap global --from-literal=whitelist-source-range=192.0.2.0/24 >/dev/null || fail "create"
+out=$(host 1 config apply "$work/settings.yaml" 2>&1) && fail "the class nginx is served without its global guard"
+expect "a global guard" 'whitelist-source-range in the ConfigMap default/global ' "$out"
+refuse_output "the classes" nginx kubectl get ingressclasses
+kubectl patch configmap global -p '{"data": {"whitelist-source-range": "0.0.0.0/0"}}' >/dev/null || fail "patch"
+out=$(host 1 config apply "$work/settings.yaml" 2>&1) || fail "config apply: $out"
 kubectl create ingress old --class=nginx --rule="old.example/*=web:80" --annotation nginx.ingress.kubernetes.io/app-root=/start >/dev/null || fail "create"
 until_output 20 "the class nginx" '^http://old.example/start$' on 1 curl -s -m 1 -o /dev/null -w '%{redirect_url}' -H "Host: old.example" "http://$network.4"
 kubectl create -f - >/dev/null <<'END' || fail "create a Gateway"

@@ -15,6 +15,7 @@
 #include "tools/keelson/backup/handover.h"
 #include "tools/keelson/install/configure.h"
 #include "tools/keelson/install/encrypted_values.h"
+#include "tools/keelson/install/ingress_objects.h"
 #include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/install/ranges.h"
 #include "tools/keelson/state/unfinished.h"
@@ -90,6 +91,14 @@ static int refuse_fixed(const struct config *g, const struct cluster *c, const s
     return 0;
 }
 
+static int check_nginx(const struct cluster *c, struct err *reterr)
+{
+    struct api *a = cluster_admin(c, reterr);
+    const int rv = a == NULL ? ERR_TLS : nginx_refuse_global_guards(a, reterr);
+    api_close(a);
+    return rv;
+}
+
 static int plan_change(const struct config *g, const struct cluster *c, struct cluster *wanted, struct err *reterr)
 {
     *wanted = *c;
@@ -100,6 +109,8 @@ static int plan_change(const struct config *g, const struct cluster *c, struct c
     if (rv == 0 && wanted->virtual_address[0] != '\0' && strcmp(wanted->virtual_address, c->virtual_address) != 0 &&
         virtual_address_is_free(wanted->virtual_address, reterr) != 0)
         rv = config_blame(g, setting_find("virtualAddress"), NULL, reterr);
+    if (rv == 0 && wanted->ingress_nginx && !c->ingress_nginx && cluster_has_master(c))
+        rv = check_nginx(c, reterr);
     return rv;
 }
 

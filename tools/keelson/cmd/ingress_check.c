@@ -10,6 +10,7 @@
 #include "common/text_file.h"
 #include "tools/keelson/caller/cli.h"
 #include "tools/keelson/caller/user_api.h"
+#include "tools/keelson/install/ingress_objects.h"
 #include "tools/keelson/manifests/directory.h"
 #include "tools/keelson/manifests/documents.h"
 
@@ -107,23 +108,13 @@ static void judge(const struct json *ingress, const char *file, struct tally *t)
 
 /* --- ingress-nginx's ConfigMap --- */
 
-static bool is_global_guard(struct slice key, struct slice value)
-{
-    if (value.size == 0 || slice_is(value, "false"))
-        return false;
-    if (slice_is(key, "whitelist-source-range"))
-        return !nginx_is_among(value, "0.0.0.0/0 0.0.0.0/0,::/0");
-    return nginx_is_among(key, "denylist-source-range global-auth-url block-cidrs block-user-agents block-referers "
-                               "enable-modsecurity http-snippet server-snippet location-snippet");
-}
-
 /* Its name is configurable, so it is known by its keys. No value is printed, because a URL may have a password. */
 static void judge_config_map(const struct json *map, const char *file, struct tally *t)
 {
     const struct slice namespace = json_string_at(map, "metadata.namespace");
 
     for (struct json_iterator i = json_iterate(json_get(map, "data")); json_next(&i);) {
-        if (!is_global_guard(i.key, slice_trim(json_string(i.value))))
+        if (!nginx_is_global_guard(i.key, json_string(i.value)))
             continue;
         if (file != NULL)
             (void)printf("%s: ", file);

@@ -14,6 +14,37 @@ static const unsigned char gateway_definitions[] = {
 #embed "../../../examples/gateway-definitions.yaml"
 };
 
+bool nginx_is_global_guard(struct slice key, struct slice value)
+{
+    value = slice_trim(value);
+    if (value.size == 0 || slice_is(value, "false"))
+        return false;
+    if (slice_is(key, "whitelist-source-range"))
+        return !nginx_is_among(value, "0.0.0.0/0 0.0.0.0/0,::/0");
+    return nginx_is_among(key, "denylist-source-range global-auth-url block-cidrs block-user-agents block-referers "
+                               "enable-modsecurity http-snippet server-snippet location-snippet");
+}
+
+/* The ConfigMap's name is configurable, so it is known by its keys. */
+static int refuse_guard(UNUSED void *arg, const struct json *map, struct err *reterr)
+{
+    for (struct json_iterator i = json_iterate(json_get(map, "data")); json_next(&i);)
+        if (nginx_is_global_guard(i.key, json_string(i.value)))
+            return err_set(
+                reterr, ERR_CONFLICT,
+                "%.*s in the ConfigMap %.*s/%.*s may restrict access to all Ingresses, and keelson would not "
+                "enforce it. Annotate each Ingress instead, and remove that key",
+                SLICE_ARGS(i.key), SLICE_ARGS(json_string_at(map, "metadata.namespace")),
+                SLICE_ARGS(json_string_at(map, "metadata.name")));
+    return 0;
+}
+
+int nginx_refuse_global_guards(struct api *a, struct err *reterr)
+{
+    const int rv = api_each(a, "/api/v1/configmaps?limit=20", refuse_guard, NULL, reterr);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "turn on ingress.nginx");
+}
+
 /* An existing class keeps its controller, which cannot be changed. */
 static int set_nginx_class(struct api *a, bool is_served, struct json_doc *d, struct err *reterr)
 {
@@ -61,6 +92,8 @@ int ingress_objects_publish(struct api *a, const struct cluster *c, bool served_
 {
     struct json_doc *d = json_doc_new();
     int rv = c->gateway_api ? add_definitions(a, d, reterr) : 0;
+    if (rv == 0 && c->ingress_nginx && !served_nginx)
+        rv = nginx_refuse_global_guards(a, reterr);
     if (rv == 0 && (c->ingress_nginx || served_nginx))
         rv = set_nginx_class(a, c->ingress_nginx, d, reterr);
     json_doc_free(d);
