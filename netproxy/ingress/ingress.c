@@ -21,7 +21,6 @@
 #include "netproxy/ingress/gateway/gateway_caches.h"
 #include "netproxy/ingress/ingress.h"
 #include "netproxy/ingress/haproxy/last_good.h"
-#include "netproxy/ingress/model/claim_order.h"
 #include "netproxy/ingress/status/nodes.h"
 #include "netproxy/ingress/pass.h"
 #include "netproxy/ingress/quarantine.h"
@@ -43,6 +42,7 @@ enum watched {
     WATCHED_SECRETS,
     WATCHED_NODES,
     WATCHED_CLAIMS,
+    WATCHED_NAMESPACES,
     WATCHED_COUNT
 };
 
@@ -67,7 +67,6 @@ struct ingress {
     bool is_live;          /* the latest pass has read the caches, and not the snapshot of a search */
     bool has_changes;      /* since the last such pass began */
     bool lacks_references; /* the pass began before all of them were listed */
-    bool lags;             /* as in the last struct pass: then even a status may be the awaited version */
     struct map touched;    /* keys that have changed during the pass, and that it may look up */
     struct certificates certificates;
     struct buf own_certificate; /* for hosts without a certificate */
@@ -84,6 +83,7 @@ struct ingress {
     enum { GUARDS_UNSENT, GUARDS_SENDING, GUARDS_SENT } ahead; /* guards that precede the next load */
     struct certificate_lists lists;
     struct references *references;
+    struct record_keeper *keeper;
     struct engine *engine;
     struct quarantine quarantine;
     struct status_writer *writer;
@@ -122,7 +122,7 @@ static struct input live_input(const struct ingress *n)
     static const struct map none;
     struct input in = {.objects = {[INPUT_INGRESSES] = informer_objects(n->caches[WATCHED_INGRESSES]),
                                    [INPUT_INGRESS_CLASSES] = informer_objects(n->caches[WATCHED_CLASSES]),
-                                   [INPUT_NAMESPACES] = gateway_caches_namespaces(n->gateway_caches),
+                                   [INPUT_NAMESPACES] = informer_objects(n->caches[WATCHED_NAMESPACES]),
                                    [INPUT_CLAIMS] = informer_objects(n->caches[WATCHED_CLAIMS]),
                                    [INPUT_SERVICES] = informer_objects(n->caches[WATCHED_SERVICES]),
                                    [INPUT_SLICES] = informer_objects(n->caches[WATCHED_SLICES])},
@@ -145,6 +145,7 @@ static void report(struct ingress *n, const struct pass *p)
         .model = &p->model,
         .gateways = &p->gateways,
         .claims_record = p->claims_record,
+        .replaces_queue = p->replaces_queue,
         .classes = informer_objects(n->caches[WATCHED_CLASSES]),
         .gateway_classes = gateway_caches_of(n->gateway_caches, GATEWAY_CLASSES),
     };
@@ -307,8 +308,6 @@ static void use_pass(struct ingress *n, struct pass *p)
     p->referenced = (struct map){.entries = NULL};
     for (size_t at = 0; (e = map_next(&n->touched, &at)) != NULL;)
         n->again |= map_get(&n->referenced, map_key(e)) != NULL;
-    n->lags = p->lags;
-    n->again |= p->lags && p->versions[INPUT_INGRESSES] != informer_version(n->caches[WATCHED_INGRESSES]);
     n->routes = p->model.route_count + p->gateways.match_count;
     n->backends = p->model.backends.by_name.size;
     n->problems = p->model.problem_count;
@@ -323,8 +322,13 @@ static void use_pass(struct ingress *n, struct pass *p)
         return;
     }
     if (is_complete) {
+        record_keeper_confirm(n->keeper, &p->missing_namespaces);
         report(n, p);
-        apply(n, p);
+        if (p->lacks_record && !n->applied) /* HAProxy keeps the hosts of its last good configuration */
+            (void)err_set(&n->last, ERR_BUSY, "the ConfigMap " INGRESS_CLAIMS_NAME " has not been written yet%s",
+                          p->lacks_gateways ? ", because the Gateway API has not been listed" : "");
+        else
+            apply(n, p);
     }
     references_sweep(n->references);
     plan_recheck(n);
@@ -394,9 +398,8 @@ static void settle(struct timer *t)
                        .default_certificate = usual.size > 0 ? usual : buf_slice(&n->own_certificate)};
     p->addresses = tree_of(&n->addresses, p->doc);
     p->nodes = tree_of(&n->endpoints, p->doc);
-    p->versions[INPUT_INGRESSES] = informer_version(n->caches[WATCHED_INGRESSES]);
-    for (unsigned k = 0; k < GATEWAY_KINDS; k++)
-        p->versions[pass_gateway_kinds[k]] = gateway_caches_version(n->gateway_caches, k);
+    p->lacks_gateways = !gateway_caches_complete(n->gateway_caches);
+    record_keeper_copy(n->keeper, &p->memory);
     snapshot_take(&in, &p->snapshot);
     references_copy(n->references, &p->referents);
     n->lacks_references = references_are_pending(n->references);
@@ -537,7 +540,7 @@ static bool is_our_doing(const struct ingress *n, const struct object *old, cons
 static void ingress_changed(void *arg, struct object *old, struct object *new)
 {
     struct ingress *n = arg;
-    if (n->lags || !is_our_doing(n, old, new))
+    if (!is_our_doing(n, old, new))
         note_change(n);
 }
 
@@ -545,6 +548,13 @@ static void changed(void *arg, struct object *old, struct object *new)
 {
     (void)old, (void)new;
     note_change(arg);
+}
+
+static void record_changed(void *arg, UNUSED struct object *old, struct object *new)
+{
+    struct ingress *n = arg;
+    record_keeper_see(n->keeper, new);
+    note_change(n);
 }
 
 static void others_changed(void *arg) { note_change(arg); }
@@ -655,7 +665,8 @@ static void watch_api(struct ingress *n, const char *node_selector)
                            .changed = node_changed},
         [WATCHED_CLAIMS] = {.path = CLAIMS_COLLECTION,
                             .field_selector = "metadata.name=" INGRESS_CLAIMS_NAME,
-                            .changed = changed},
+                            .changed = record_changed},
+        [WATCHED_NAMESPACES] = {.path = "/api/v1/namespaces", .metadata_only = true, .changed = changed},
     };
     for (size_t i = 0; i < WATCHED_COUNT; i++) {
         struct informer_options o = rows[i];
@@ -666,7 +677,8 @@ static void watch_api(struct ingress *n, const char *node_selector)
     }
     n->gateway_caches = gateway_caches_new(n->env, n->client, others_changed, n);
     n->references = references_new(n->client, &n->certificates, reference_changed, n);
-    n->open += WATCHED_COUNT + 2;
+    n->keeper = record_keeper_new(n->env, n->client, others_changed, n);
+    n->open += WATCHED_COUNT + 3;
 }
 
 /* --- the component --- */
@@ -798,7 +810,7 @@ bool ingress_ready(const struct ingress *n) { return n->applied; }
 void ingress_waits(const struct ingress *n, struct buf *out)
 {
     if (n->unsynced > 0)
-        buf_append_str(out, "Ingresses, Services, Secrets and the ConfigMap " INGRESS_CLAIMS_NAME
+        buf_append_str(out, "Ingresses, Services, Secrets, Namespaces and the ConfigMap " INGRESS_CLAIMS_NAME
                             " have not been listed yet");
     else
         buf_printf(out, "HAProxy is not running yet%s%s", n->last.code == 0 ? "" : ": ",
@@ -840,6 +852,7 @@ void ingress_close(struct ingress *n, void (*closed)(void *arg), void *arg)
     status_writer_close(n->writer, part_closed, n);
     gateway_caches_close(n->gateway_caches, part_closed, n);
     references_close(n->references, part_closed, n);
+    record_keeper_close(n->keeper, part_closed, n);
     for (size_t i = 0; i < WATCHED_COUNT; i++)
         informer_close(n->caches[i], part_closed, n);
 }

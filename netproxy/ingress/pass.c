@@ -3,14 +3,10 @@
 
 #include "netproxy/ingress/pass.h"
 
-#include "common/decimal.h"
 #include "netproxy/ingress/haproxy/last_good.h"
-#include "netproxy/ingress/model/claim_order.h"
 #include "netproxy/ingress/tables/sites.h"
 
 #define SERVICE_LABEL SLICE("kubernetes.io/service-name")
-#define CLAIMING_KINDS (INPUT_TLS_ROUTES + 1)
-#define SEEN_KEY "seen" /* in the record of claims: for each of those kinds, the newest version that its writer had */
 
 const enum input_kind pass_gateway_kinds[GATEWAY_KINDS] = {
     [GATEWAY_CLASSES] = INPUT_GATEWAY_CLASSES,   [GATEWAY_GATEWAYS] = INPUT_GATEWAYS,
@@ -96,7 +92,7 @@ static void index_slices(struct pass *p)
 
 static const struct json **trees_of(const struct map *objects, struct json_doc *d, size_t *ret_count)
 {
-    const struct json **list = mem_alloc((objects->size + 1) * sizeof *list);
+    const struct json **list = json_doc_alloc(d, (objects->size + 1) * sizeof *list);
     struct map_entry *e;
     *ret_count = 0;
     for (size_t at = 0; (e = map_next(objects, &at)) != NULL;)
@@ -104,8 +100,7 @@ static const struct json **trees_of(const struct map *objects, struct json_doc *
     return list;
 }
 
-/* The claims ignore what this node's HAProxy refuses, because nodes that disagree would rewrite the record in turns. */
-static void add_gateways(struct pass *p, const struct view *view, struct model *m, struct gateways *ret)
+static struct gateway_input gateway_input_of(struct pass *p, const struct view *view)
 {
     struct gateway_input in = {.addresses = p->addresses,
                                .nodes = p->nodes,
@@ -114,113 +109,47 @@ static void add_gateways(struct pass *p, const struct view *view, struct model *
                                .view = *view,
                                .namespaces = &p->snapshot.objects[INPUT_NAMESPACES],
                                .certificates = &p->snapshot.certificates,
-                               .excluded = m == &p->claims ? NULL : &p->excluded};
+                               .excluded = &p->excluded};
     for (size_t k = 0; k < GATEWAY_KINDS; k++)
         in.of[k].all = trees_of(&p->snapshot.objects[pass_gateway_kinds[k]], p->doc, &in.of[k].count);
-    gateways_make(&in, m, ret);
-    for (size_t k = 0; k < GATEWAY_KINDS; k++)
-        mem_free((void *)(uintptr_t)in.of[k].all);
+    return in;
 }
 
-static const struct json *stored_claims(struct pass *p)
+static const struct json *tree_or_null(struct pass *p, const struct object *o)
 {
-    const struct object *o =
-        map_get(&p->snapshot.objects[INPUT_CLAIMS], SLICE(CLAIMS_NAMESPACE "/" INGRESS_CLAIMS_NAME));
     return o == NULL ? NULL : object_tree(o, p->doc);
 }
 
-static uint64_t version_of(struct slice text)
+/* The version keeps a node from overwriting a record that it has not seen. So the record is created without data. */
+static struct json *claims_patch(struct json_doc *d, const struct json *stored, struct json *data)
 {
-    const int64_t version = decimal_parse(text, INT64_MAX);
-    return version < 0 ? 0 : (uint64_t)version;
-}
-
-static void print_seen(const struct pass *p, struct buf *out)
-{
-    struct map_entry *e;
-
-    for (size_t k = 0; k < CLAIMING_KINDS; k++) {
-        uint64_t newest = 0;
-        for (size_t at = 0; (e = map_next(&p->snapshot.objects[k], &at)) != NULL;) {
-            const uint64_t version = version_of(slice_str(((struct object *)e->value)->resource_version));
-            newest = MAX(newest, version);
-        }
-        buf_printf(out, "%s%llu", k > 0 ? " " : "", (unsigned long long)newest);
-    }
-}
-
-/* Versions beyond the record's own are those of another cluster, from which it was copied. */
-static bool lags_behind(const struct pass *p, const struct json *stored)
-{
-    const uint64_t own = version_of(json_string_at(stored, "metadata.resourceVersion"));
-    struct slice rest = json_string_at(stored, "data." SEEN_KEY);
-
-    for (size_t k = 0; k < CLAIMING_KINDS; k++) {
-        const uint64_t seen = rest.size == 0 ? 0 : version_of(slice_cut(&rest, ' '));
-        if (p->versions[k] == 0 || (p->versions[k] < seen && seen < own))
-            return true;
-    }
-    return false;
-}
-
-/* A route claims a host only if it attaches to a listener, so the owners are known only after a trial with the Gateways. */
-static const struct host_owners *settle_claims(struct pass *p, const struct model_input *in, const struct json *stored)
-{
-    struct gateways trial;
-    model_make_claims(in, &p->claims);
-    add_gateways(p, &in->view, &p->claims, &trial);
-    gateways_release(&trial);
-
-    const struct slice record = json_string_at(stored, "data." CLAIMS_KEY);
-    p->lags = lags_behind(p, stored);
-    claim_order_note_orphans(&p->claims.owners, p->doc, record);
-    if (p->lags)
-        claim_order_note_lines(&p->claims.owners, p->doc, record);
-    claim_order_settle(&p->claims.owners, record);
-    return &p->claims.owners;
-}
-
-/* The version keeps a node from overwriting an order that it has not seen. So the record is created without data. */
-static struct json *claims_patch(struct pass *p, const struct json *stored, struct slice text)
-{
-    struct json_doc *d = p->doc;
-    struct json *object = json_new_object(d), *metadata = json_new_object(d), *data = json_new_object(d);
-    struct buf seen = {0};
+    struct json *object = json_new_object(d), *metadata = json_ensure_object(d, object, "metadata");
 
     json_set_str(d, object, "apiVersion", "v1");
     json_set_str(d, object, "kind", "ConfigMap");
     json_set_str(d, metadata, "name", INGRESS_CLAIMS_NAME);
-    json_set(d, object, "metadata", metadata);
     if (stored == NULL)
         return object;
 
-    print_seen(p, &seen);
     json_set_string(d, metadata, "resourceVersion", json_string_at(stored, "metadata.resourceVersion"));
-    json_set_string(d, data, CLAIMS_KEY, text);
-    json_set_string(d, data, SEEN_KEY, buf_slice(&seen));
     json_set(d, object, "data", data);
-    buf_release(&seen);
     return object;
 }
 
-static void record_claims(struct pass *p, const struct json *stored)
+/* A deleted record is written again. Only the first record, and the one that replaces a queue, need all objects. */
+static void settle_hosts(struct pass *p, const struct model_input *in, const struct gateway_input *gateways)
 {
-    struct buf text = {0};
-    struct map omitted = {0};
-    struct map_entry *e;
-    if (p->lags)
-        return;
+    const struct json *stored =
+        tree_or_null(p, map_get(&p->snapshot.objects[INPUT_CLAIMS], SLICE(CLAIMS_NAMESPACE "/" INGRESS_CLAIMS_NAME)));
+    const struct json *known = json_at(stored, "data." CLAIMS_KEY) != NULL ? stored : tree_or_null(p, p->memory.last);
+    const struct host_record record = {json_get(known, "data"), &p->memory.gone, &p->missing_namespaces};
 
-    claim_order_print(&p->claims.owners, &text, &omitted);
-    if (!slice_equal(buf_slice(&text), json_string_at(stored, "data." CLAIMS_KEY)))
-        p->claims_record = claims_patch(p, stored, buf_slice(&text));
-
-    for (size_t at = 0; (e = map_next(&omitted, &at)) != NULL;)
-        model_problem(&p->model, e->value, "NotSupported",
-                      "the ConfigMap " INGRESS_CLAIMS_NAME
-                      " is full, so other namespaces can take the latest hosts of this one");
-    map_release(&omitted);
-    buf_release(&text);
+    gateways_settle_hosts(in, gateways, &record, &p->owners);
+    struct json *changes = host_record_changes(&p->owners, json_get(stored, "data"), p->doc);
+    p->replaces_queue = host_record_is_queue(record.data);
+    p->lacks_record = known == NULL && changes != NULL;
+    if (changes != NULL && !(p->lacks_gateways && (known == NULL || p->replaces_queue)))
+        p->claims_record = claims_patch(p->doc, stored, changes);
 }
 
 static void make_files(struct pass *p)
@@ -253,22 +182,23 @@ void pass_run(struct pass *p)
     in.ingresses = trees_of(&p->snapshot.objects[INPUT_INGRESSES], p->doc, &in.ingress_count);
     in.classes = trees_of(&p->snapshot.objects[INPUT_INGRESS_CLASSES], p->doc, &in.class_count);
     in.certificates = &p->snapshot.certificates;
-    const struct json *stored = stored_claims(p);
-    in.claims = settle_claims(p, &in, stored);
+    const struct gateway_input gateways = gateway_input_of(p, &in.view);
+
+    settle_hosts(p, &in, &gateways);
+    in.owners = &p->owners;
     model_make(&in, &p->model);
-    record_claims(p, stored);
-    add_gateways(p, &in.view, &p->model, &p->gateways);
+    gateways_make(&gateways, &p->model, &p->gateways);
     sites_make(&p->model, &p->gateways);
     make_files(p);
-    mem_free((void *)in.ingresses);
-    mem_free((void *)in.classes);
     MAP_RELEASE_WITH(&p->slices, sliced_free);
 }
 
 void pass_release(struct pass *p)
 {
     model_release(&p->model);
-    model_release(&p->claims);
+    host_owners_release(&p->owners);
+    record_memory_release(&p->memory);
+    map_release(&p->missing_namespaces);
     gateways_release(&p->gateways);
     files_release(&p->files);
     buf_release(&p->frame);

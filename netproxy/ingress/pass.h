@@ -7,6 +7,7 @@
 #include "common/kube/object.h"
 #include "netproxy/ingress/haproxy/config.h"
 #include "netproxy/ingress/input/input.h"
+#include "netproxy/ingress/input/record_keeper.h"
 #include "netproxy/ingress/input/references.h"
 
 struct pass {
@@ -18,7 +19,8 @@ struct pass {
     struct map excluded;                  /* as in struct model_input */
     const struct json *addresses, *nodes; /* as in struct gateway_input */
     struct slice default_certificate;     /* PEM */
-    uint64_t versions[INPUT_KINDS];       /* how far each cache of claiming objects is; 0: not listed yet */
+    struct record_memory memory;
+    bool lacks_gateways; /* a kind of the Gateway API has not been listed */
 
     /* These are the results. */
     struct model model;
@@ -26,12 +28,14 @@ struct pass {
     struct map referenced;            /* the keys of the Services, Secrets and ConfigMaps that it has looked up */
     struct buf frame;                 /* the main file without the backends of Services */
     struct map files;                 /* the other files, except the route table */
-    const struct json *claims_record; /* a patch for the ConfigMap of claim_order.h, or NULL */
-    bool lags;                        /* the record must not change, because a cache may lack its objects */
+    const struct json *claims_record; /* a patch for the ConfigMap of host_record.h, or NULL */
+    bool replaces_queue;              /* 1.2.0 has written that last */
+    bool lacks_record;                /* there is none yet, so no host is served */
+    struct map missing_namespaces;    /* as in struct host_record */
 
     /* These are private. */
     struct map slices;
-    struct model claims;
+    struct host_owners owners;
 };
 
 extern const enum input_kind pass_gateway_kinds[GATEWAY_KINDS];

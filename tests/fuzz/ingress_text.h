@@ -106,10 +106,14 @@ static void ingress_text_make(const struct json *list, const char *directory, st
     ASSERT(rv == 0);
     const struct json *classes[] = {class};
     const struct view view = {objects_service, objects_slice, objects_certificate, &objects, objects_reference};
-    model_make(&(struct model_input){of[0], classes, counts[0], 1, .view = view}, &m);
+    struct host_owners owners;
+    const struct model_input ingresses = {of[0], classes, counts[0], 1, .view = view, .owners = &owners};
     struct gateway_input in = {{{classes, 1}}, .http_port = 80, .https_port = 443, .view = view};
     for (size_t k = 1; k < GATEWAY_KINDS; k++)
         in.of[k] = (struct gateway_objects){of[k], counts[k]};
+    gateways_settle_hosts(&ingresses, &in, &(struct host_record){}, &owners);
+    host_owners_assume_written(&owners);
+    model_make(&ingresses, &m);
     gateways_make(&in, &m, &g);
     sites_make(&m, &g);
     *ret = (struct ingress_text){.route_count = m.route_count, .match_count = g.match_count};
@@ -121,6 +125,7 @@ static void ingress_text_make(const struct json *list, const char *directory, st
     servers_release(&servers);
     gateways_release(&g);
     model_release(&m);
+    host_owners_release(&owners);
     map_release(&objects.services);
     map_release(&objects.slices);
     for (size_t k = 0; k < ARRAY_LEN(kinds); k++)

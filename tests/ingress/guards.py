@@ -346,9 +346,9 @@ def shared(objects):
 def other_namespace(history):
     """It may take a path for its own pods, but cannot open one to the pods of a guard's namespace."""
     objects = [
-        ingress("equal", "own.mark", "/admin", "tenant", namespace="a-tenant"),
-        ingress("own", "own.mark", "/", "mark", {"server-alias": "alias.mark"}),
-        ingress("own-admin", "own.mark", "/admin", "mark", ANNOTATIONS["allowed"]),
+        ingress("equal", "divided.mark", "/admin", "tenant", namespace="a-tenant"),
+        ingress("own", "divided.mark", "/", "mark", {"server-alias": "alias.mark"}),
+        ingress("own-admin", "divided.mark", "/admin", "mark", ANNOTATIONS["allowed"]),
         ingress("routed-admin", "routed.mark", "/admin", "mark", ANNOTATIONS["allowed"]),
         route("own", "routed.mark", "/", "mark"),
         ingress("longer", "routed.mark", "/admin/x", "tenant", namespace="z-tenant"),
@@ -358,11 +358,11 @@ def other_namespace(history):
     put(*shared(objects))
     history.await_rules()
 
-    for host in ["own.mark", "alias.mark", "routed.mark"]:
+    for host in ["divided.mark", "alias.mark", "routed.mark"]:
         assert plain(host)[1] == {"mark"}, f"{host} is not served"
         for path in ["/admin/x", "/%61dmin/x", "/ADMIN/x"]:
             assert "mark" not in plain(host, path)[1], f"{host}{path} is open"
-    assert plain("own.mark", "/admin")[1] == {"tenant"}, "a younger guard closes the path of another namespace"
+    assert plain("divided.mark", "/admin")[1] == {"tenant"}, "a younger guard closes the path of another namespace"
     delete(*objects)
 
 

@@ -8,6 +8,7 @@ Every response of the owner's hosts must stay the same, with its certificate.
 import itertools
 import os
 import random
+import socket
 import ssl
 import time
 
@@ -169,6 +170,11 @@ def await_record(hosts: list[str]) -> None:
     until("the record", lambda: lines <= recorded_claims())
 
 
+def release(line: str) -> None:
+    data = call("GET", RECORD)["data"]
+    put({**RECORD, "data": {"claims": data["claims"].replace(f"{line}\n", "")}})
+
+
 def await_next_second() -> None:
     second = int(time.time())
     until("the next creationTimestamp", lambda: int(time.time()) > second)
@@ -227,7 +233,11 @@ def detached_route() -> None:
     assert get("detached.test/").status == 404
 
     delete(made)
-    until("the next line", lambda: get("detached.test/").seen.get("pod") == "stranger")
+    publish()
+    assert get("detached.test/").status == 404
+
+    release("owner serves detached.test")
+    until("the next owner", lambda: get("detached.test/").seen.get("pod") == "stranger")
 
 
 def deleted_gateway() -> None:
@@ -242,27 +252,27 @@ def deleted_gateway() -> None:
     await_record(["orphan.test"])
 
     delete(parent)
-    until("a record without the listener", lambda: "owner listens orphan.test" not in recorded_claims())
+    until("the route is detached", lambda: get("orphan.test/").status == 404)
     publish(named("stranger", "orphan.test"))
     assert get("orphan.test/").status == 404
 
     delete(made)
-    until("the next line", lambda: get("orphan.test/").seen.get("pod") == "stranger")
+    release("owner serves orphan.test")
+    until("the next owner", lambda: get("orphan.test/").seen.get("pod") == "stranger")
 
 
 def recreated_listener() -> None:
     """Its route keeps the host from a rival listener, and from that one's route."""
     first, rival = (listening(namespace, "again.test") for namespace in ["default", "stranger"])
-    for made in [first, rival]:
-        publish_listener(made)
-    publish(attached("owner", "again.test", first))
+    publish_listener(first)
+    publish(rival, attached("owner", "again.test", first))
     await_record(["again.test"])
     publish(attached("stranger", "again.test", rival))
 
     delete(first)
-    until("a record without the listener", lambda: "default listens again.test" not in recorded_claims())
-    publish_listener(first)
-    publish()
+    until("the route is detached", lambda: get("again.test/").status == 404)
+    put(first)
+    until("the route is back", lambda: get("again.test/").status != 404)
     assert get("again.test/").seen.get("pod") == "owner"
 
 
@@ -279,18 +289,85 @@ def wildcard_route() -> None:
     assert shows("a.wild.test", "owner")
 
 
+def put_certificate(namespace: str, name: str, key: str, *hosts: str) -> bytes:
+    names = "subjectAltName=" + ",".join(f"DNS:{host}" for host in hosts)
+    run(*f"openssl req -x509 -newkey {key} -nodes -subj /CN={name} -keyout k -out c -addext {names}".split())
+    put(secret(name, {"tls.crt": read("c"), "tls.key": read("k")}, namespace, type="kubernetes.io/tls"))
+    return ssl.PEM_cert_to_DER_cert(read("c"))
+
+
+def deep_wildcards() -> None:
+    """A listener's wildcard covers several labels, for its certificate as for its routes. An Ingress's covers one."""
+    curve = "ec -pkeyopt ec_paramgen_curve:prime256v1"
+    deep = ["*.shop.test", "*.dev.shop.test", "a.b.c.shop.test", "*.ops.shop.test", "*.theirs.shop.test", "beyond.test"]
+    wide = put_certificate("owner", "wide", curve, *deep)
+    own = put_certificate("owner", "own", "rsa:2048", "own.dev.shop.test", "*.ops.shop.test")
+    theirs = put_certificate("stranger", "theirs", curve, "*.theirs.shop.test", "*.x.theirs.shop.test")
+
+    early = named("stranger", "*.theirs.shop.test", tls="*.theirs.shop.test")
+    early["spec"]["tls"][0]["secretName"] = "theirs"
+    publish(early, named("stranger", "early.dev.shop.test"))
+
+    gateway = listening("owner", "*.shop.test", has_tls=True)
+    first = gateway["spec"]["listeners"].pop()
+    for name, host in [("wide", "*.shop.test"), ("own", "own.dev.shop.test"), ("own", "*.ops.shop.test")]:
+        tls = {"certificateRefs": [{"name": name}]}
+        gateway["spec"]["listeners"].append({**first, "name": f"l{next(numbers)}", "hostname": host, "tls": tls})
+    publish_listener(gateway)
+    publish(attached("owner", "*.shop.test", gateway), named("stranger", "late.dev.test", tls="*.dev.shop.test"))
+
+    default = get("https://unknown.invalid/").certificate
+    for host, shown, pod in [
+        ("www.shop.test", wide, "owner"),
+        ("api.dev.shop.test", wide, "owner"),
+        ("a.b.c.shop.test", wide, "owner"),
+        ("own.dev.shop.test", own, "owner"),
+        ("a.ops.shop.test", own, "owner"),
+        ("beyond.test", default, None),
+        ("early.dev.shop.test", default, "stranger"),
+        ("a.theirs.shop.test", theirs, "stranger"),
+        ("a.x.theirs.shop.test", default, "owner"),
+    ]:
+        got = get(f"https://{host}/")
+        assert (got.certificate == shown, got.seen.get("pod")) == (True, pod), (
+            host,
+            got.certificate == shown,
+            got.seen,
+        )
+
+    crossed = get("https://a.theirs.shop.test/", server_name="api.dev.shop.test")
+    assert (crossed.certificate, crossed.seen.get("pod")) == (wide, "stranger")
+    dedicated_wildcards(gateway, {"api.dev.shop.test": wide, "own.dev.shop.test": own, "a.ops.shop.test": own})
+
+
+def dedicated_wildcards(like: dict, wanted: dict[str, bytes]) -> None:
+    """The same at a Gateway's own port, also beside a listener without a hostname, whose certificate is the default."""
+    listeners = like["spec"]["listeners"]
+    hostless = {key: value for key, value in listeners[0].items() if key != "hostname"}
+    for first in [listeners[0], hostless]:
+        spec = {"gatewayClassName": "keelson-dedicated", "listeners": [first, *listeners[1:]]}
+        made = thing(GATEWAY_API, "Gateway", f"g{next(numbers)}", "owner", spec=spec)
+        put(made)
+        until("the certificates", lambda: all(shown_by(made, host) == shown for host, shown in wanted.items()))
+        delete(made)
+
+
+def shown_by(gateway: dict, host: str) -> bytes | None:
+    services = call("GET", thing("v1", "Service", "", "owner"))["items"]
+    for one in services:
+        if one["metadata"]["name"].startswith(f"gateway-{gateway['metadata']['name']}-"):
+            with socket.create_connection(("127.0.0.1", one["spec"]["ports"][0]["targetPort"]), 5) as plain:
+                return client_context().wrap_socket(plain, server_hostname=host).getpeercert(True)
+    return None
+
+
 def deleted_definition() -> None:
-    """The record does not wait for a version of a kind that is gone. The kind is served again when it returns."""
+    """The record does not wait for a kind that is gone. The kind is served again when it returns."""
     name = "httproutes.gateway.networking.k8s.io"
     definition = thing("apiextensions.k8s.io/v1", "CustomResourceDefinition", name, "")
     stored = call("GET", definition)
     run(os.environ["KUBECTL"], "delete", "crd", name)
-    until("a record without routes", lambda: "serves route." not in call("GET", RECORD)["data"]["claims"])
-
-    later = thing("v1", "ConfigMap", "later", "owner")
-    put(later)
-    version = call("GET", later)["metadata"]["resourceVersion"]
-    put({**RECORD, "data": {"seen": f"0 0 {version} 0 0"}}, named("owner", "later.test"))
+    put(named("owner", "later.test"))
     await_record(["later.test"])
 
     definition["metadata"]["annotations"] = stored["metadata"]["annotations"]
@@ -336,6 +413,7 @@ detached_route()
 deleted_gateway()
 recreated_listener()
 wildcard_route()
+deep_wildcards()
 deleted_definition()
 start = int(os.environ.get("SEED", random.randrange(10**9) if "SEEDS" in os.environ else 1))
 for one in range(start, start + int(os.environ.get("SEEDS", 2))):

@@ -15,6 +15,19 @@ const struct gateway_names gateway_names[GATEWAY_KINDS] = {
     [GATEWAY_TLS_POLICIES] = {"BackendTLSPolicy", "backendtlspolicies"},
 };
 
+struct slice gateway_served_version(const struct json *definition)
+{
+    struct slice version = SLICE("");
+    bool is_established = false;
+    for (struct json_iterator i = json_iterate(json_at(definition, "status.conditions")); json_next(&i);)
+        is_established |= slice_is(json_string_at(i.value, "type"), "Established") &&
+                          slice_is(json_string_at(i.value, "status"), "True");
+    for (struct json_iterator i = json_iterate(json_at(definition, "spec.versions")); is_established && json_next(&i);)
+        if (json_bool_at(i.value, "served", false) && !slice_is(version, "v1"))
+            version = json_string_at(i.value, "name");
+    return version;
+}
+
 /* --- routes --- */
 
 /* The intersection of two hostnames, each of which may be a wildcard or empty. False: they are disjoint. */
@@ -112,22 +125,41 @@ static void add_matches(struct gateway_work *w, const struct attached *a, const 
         }
 }
 
-/* False: another namespace has the host. */
+/* Among routes and rules without a host, the oldest has precedence over those of other namespaces and Gateways. */
+static bool comes_second(const struct gateway_work *w, const struct host_claim *c)
+{
+    const struct host_claim *first = &w->hostless;
+    if (first->object == NULL || slice_equal(first->namespace, c->namespace))
+        return false;
+    if (c->kind == OWNER_INGRESS)
+        return first->kind == OWNER_ROUTE;
+    return !model_is_older(c->object, first->object) && !slice_equal(first->gateway, c->gateway);
+}
+
+/* False: the route does not get the host. */
 static bool add_host(struct gateway_work *w, struct attached *a, const struct listener *l, struct slice host)
 {
-    struct model *m = w->model;
+    const struct host_claim claim = listener_claim(l, OWNER_ROUTE, a->route, host);
+    struct gateway_match match = {l->door, host, .is_passthrough = l->protocol == LISTENER_TLS};
+    enum host_verdict verdict = HOST_SERVED;
     if (!l->good || a->rule_count == 0 || listener_cedes(l, host))
         return true;
-    const struct host_owner claimant = {OWNER_ROUTE, a->route, l->gateway, .listener = l->hostname};
-    const struct host_owner *owner = l->door != 0 ? NULL : host_owners_claim(&m->owners, host, claimant);
-    if (owner != NULL && host.size > 0) {
-        if (a->taken == NULL)
-            a->taken = arena_printf(&m->arena, "%.*s is not served: it belongs to the %s", SLICE_ARGS(host),
-                                    host_owner_name(owner, &m->arena));
-        return false;
+
+    if (l->door == 0 && host.size == 0) {
+        if (w->hostless.object == NULL || model_is_older(a->route, w->hostless.object))
+            w->hostless = claim;
+        match.fallback = comes_second(w, &claim);
+    } else if (l->door == 0) {
+        host_owners_add(w->in->claims, claim);
+        verdict = host_owners_judge(w->model->owners, &claim);
     }
-    add_matches(w, a, l, (struct gateway_match){l->door, host, l->protocol == LISTENER_TLS, .fallback = owner != NULL});
-    return true;
+
+    if (verdict == HOST_SERVED)
+        add_matches(w, a, l, match);
+    else if (a->lost.object == NULL)
+        a->lost = claim;
+    a->awaits_record |= verdict == HOST_UNRECORDED;
+    return verdict == HOST_SERVED;
 }
 
 /* Returns why the route does not attach to the listener, or NULL. */
@@ -147,31 +179,12 @@ static const char *attach(struct gateway_work *w, struct attached *a, struct lis
     for (size_t i = 0; i < count; i++)
         any |= add_host(w, a, l, hosts[i]);
     l->attached += any;
-    return any ? NULL : a->taken;
-}
-
-/* A mistake in a route, or a listener without its certificate, must not hand the hosts to another namespace. */
-static void hold_hosts(struct gateway_work *w, struct attached *a, const struct listeners *of, const struct listener *l)
-{
-    const struct host_owner claimant = {OWNER_ROUTE, a->route, l->gateway, .state = CLAIM_BROKEN,
-                                        .listener = l->hostname};
-    const bool is_served = a->invalid == NULL && l->good && a->rule_count > 0;
-    struct slice hosts[GATEWAY_HOSTNAMES_MAX];
-
-    if (is_served || !w->model->owners.notes_claims || of->is_dedicated || l->refusal != NULL ||
-        !listener_allows(w, l, a))
-        return;
-
-    const size_t count = common_hosts(l, a->route, hosts);
-    for (size_t i = 0; i < count && a->held_count < GATEWAY_HELD_MAX; i++, a->held_count++)
-        if (!listener_cedes(l, hosts[i]))
-            host_owners_note(&w->model->owners, hosts[i], claimant);
+    return any ? NULL : host_owners_explain(w->model->owners, &a->lost, &w->model->arena);
 }
 
 /* A rejected route claims no new host, so it closes paths only where no other namespace has one. */
 static void attach_rejected(struct gateway_work *w, const struct attached *a, const struct listener *l)
 {
-    const struct host_owner claimant = {OWNER_ROUTE, a->route, .gateway = l->gateway};
     struct slice hosts[GATEWAY_HOSTNAMES_MAX];
 
     if (a->rule_count == 0 || l->refusal != NULL || !l->good || !listener_allows(w, l, a))
@@ -179,7 +192,10 @@ static void attach_rejected(struct gateway_work *w, const struct attached *a, co
 
     const size_t count = common_hosts(l, a->route, hosts);
     for (size_t i = 0; i < count; i++) {
-        const bool yields = l->door == 0 && host_owners_check(&w->model->owners, hosts[i], claimant) != NULL;
+        const struct host_claim claim = listener_claim(l, OWNER_ROUTE, a->route, hosts[i]);
+        const bool yields =
+            l->door == 0 &&
+            (hosts[i].size == 0 ? comes_second(w, &claim) : host_owners_judge(w->model->owners, &claim) == HOST_TAKEN);
         if (!listener_cedes(l, hosts[i]) && (hosts[i].size == 0 || (!yields && model_is_host(hosts[i]))))
             add_matches(w, a, l, (struct gateway_match){l->door, hosts[i], .fallback = yields});
     }
@@ -191,9 +207,6 @@ static void add_parent(struct gateway_work *w, struct attached *a, const struct 
     struct listeners *of = listeners_of(w, parent, a->route);
     const char *reason = "NoMatchingParent", *message = "the Gateway has no such listener";
     bool accepted = false;
-    for (size_t i = 0; i < of->count; i++)
-        if (selects(&of->all[i], parent))
-            hold_hosts(w, a, of, &of->all[i]);
     for (size_t i = 0; i < of->count && a->invalid == NULL; i++)
         if (selects(&of->all[i], parent)) {
             message = attach(w, a, &of->all[i], &reason);
@@ -217,6 +230,19 @@ static void add_parent(struct gateway_work *w, struct attached *a, const struct 
 
 static bool is_same_file(const char *a, const char *b) { return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0; }
 
+/* A route that is not served still speaks for its namespace's hosts, by its annotation. */
+static void add_idle_claims(struct gateway_work *w, const struct json *route)
+{
+    struct json_iterator i = json_iterate(json_at(route, "spec.hostnames"));
+    while (i.position < GATEWAY_HOSTNAMES_MAX && json_next(&i)) {
+        struct host_claim c = host_claim_of(OWNER_ROUTE, route, json_string(i.value));
+        c.gateway = gateway_namespace_of(json_element(json_at(route, "spec.parentRefs"), 0), route);
+        c.is_idle = true;
+        if (model_is_host(c.pattern))
+            host_owners_add(w->in->claims, c);
+    }
+}
+
 /* The status entries of other controllers are kept. */
 static void add_route(struct gateway_work *w, struct attached *a)
 {
@@ -236,11 +262,10 @@ static void add_route(struct gateway_work *w, struct attached *a)
             gateway_read_rules(w, a);
         add_parent(w, a, i.value, parents);
     }
-    if (w->model->owners.notes_claims)
-        detached_hold_hosts(w, a->route);
-    if (a->taken != NULL)
-        model_problem(w->model, a->route, "Taken", a->taken);
-    if (a->rules != NULL || was_ours)
+    add_idle_claims(w, a->route);
+    if (a->lost.object != NULL)
+        model_report_host(w->model, &a->lost);
+    if ((a->rules != NULL || was_ours) && !a->awaits_record)
         json_set(w->d, gateway_status_for(w, a->kind, a->route), "parents", parents);
 }
 
@@ -265,49 +290,32 @@ static int by_precedence(const void *x, const void *y)
     return order;
 }
 
-static void claim_for_ingress(struct model *m, struct route *r)
+static void find_hostless_ingress(struct gateway_work *w)
 {
-    const struct host_owner claimant = {OWNER_INGRESS, r->ingress, .gateway = NULL};
-    const struct host_owner *owner = host_owners_claim(&m->owners, slice_str(r->host), claimant);
-    r->yields = owner != NULL;
-    if (owner != NULL && (r == m->routes || r[-1].host != r->host))
-        model_problem(m, r->ingress, "Taken",
-                      arena_printf(&m->arena, "the %s has precedence for %s", host_owner_name(owner, &m->arena),
-                                   r->host[0] == '\0' ? "all other hosts" : r->host));
+    const struct model *m = w->model;
+    for (size_t i = 0; w->hostless.object == NULL && i < m->route_count; i++)
+        if (m->routes[i].host[0] == '\0')
+            w->hostless = host_claim_of(OWNER_INGRESS, m->routes[i].ingress, SLICE(""));
 }
 
-static void claim_for_listeners(struct gateway_work *w, const struct json *gateway)
-{
-    const struct listeners *of =
-        listeners_find(w, json_string_at(gateway, "metadata.namespace"), json_string_at(gateway, "metadata.name"));
-    for (size_t i = 0; of != NULL && !of->is_dedicated && i < of->count; i++)
-        if (of->all[i].refusal == NULL && of->all[i].hostname.size > 0) /* a conflict is reported for its routes */
-            (void)host_owners_claim(&w->model->owners, of->all[i].hostname,
-                                    (struct host_owner){OWNER_LISTENER, gateway, .gateway = gateway});
-
-    for (struct json_iterator i = json_iterate(json_at(gateway, "spec.listeners")); json_next(&i);)
-        host_owners_note(&w->model->owners, json_string_at(i.value, "hostname"),
-                         (struct host_owner){OWNER_LISTENER, gateway, gateway, .state = CLAIM_DETACHED});
-}
-
-static bool is_next(const struct json *object, const struct json *other)
-{
-    return object != NULL && (other == NULL || !model_is_older(other, object));
-}
-
-/* Merges the three kinds by age. Within one second, Ingresses come first and routes last. */
-static void add_by_age(struct gateway_work *w, const struct json **gateways, struct attached *routes)
+/* An Ingress gets only what a route of another namespace, with which it shares its host, does not match. */
+static void yield_to_routes(struct gateway_work *w, struct route *r)
 {
     struct model *m = w->model;
-    for (size_t i = 0; i < m->route_count || *gateways != NULL || routes->route != NULL;) {
-        const struct json *ingress = i < m->route_count ? m->routes[i].ingress : NULL;
-        if (is_next(ingress, *gateways) && is_next(ingress, routes->route))
-            claim_for_ingress(m, &m->routes[i++]);
-        else if (is_next(*gateways, routes->route))
-            claim_for_listeners(w, *gateways++);
-        else
-            add_route(w, routes++);
-    }
+    const struct host_claim claim = host_claim_of(OWNER_INGRESS, r->ingress, slice_str(r->host));
+    const struct host_owner *owner = host_owners_find(m->owners, claim.pattern);
+    const struct json *first = r->host[0] == '\0' ? w->hostless.object : NULL;
+
+    r->yields = first != NULL ? comes_second(w, &claim) : host_owner_precedes(owner, &claim);
+    if (!r->yields || (r > m->routes && r[-1].host == r->host))
+        return;
+
+    first = first != NULL ? first : owner->object;
+    model_problem(m, r->ingress, "Taken",
+                  arena_printf(&m->arena, "the route %.*s/%.*s has precedence for %s",
+                               SLICE_ARGS(json_string_at(first, "metadata.namespace")),
+                               SLICE_ARGS(json_string_at(first, "metadata.name")),
+                               r->host[0] == '\0' ? "all other hosts" : r->host));
 }
 
 /* The list ends with NULL, and lacks the objects that are being deleted. */
@@ -353,18 +361,38 @@ void gateways_make(const struct gateway_input *in, struct model *m, struct gatew
         listeners_add_class(&w, in->of[GATEWAY_CLASSES].all[i]);
     for (size_t i = 0; gateways[i] != NULL; i++)
         listeners_add(&w, gateways[i]);
-    for (size_t i = 0; m->owners.notes_claims && gateways[i] != NULL; i++)
-        detached_add_gateway(&w, gateways[i]);
-    add_by_age(&w, gateways, routes);
+    find_hostless_ingress(&w);
+    for (struct attached *a = routes; a->route != NULL; a++)
+        add_route(&w, a);
+    for (size_t i = 0; i < m->route_count; i++)
+        yield_to_routes(&w, &m->routes[i]);
     listeners_finish(&w);
     policies_finish(&w);
     model_settle_tls(m);
     if (ret->match_count > 0)
         qsort(ret->matches, ret->match_count, sizeof *ret->matches, by_precedence);
-    struct map *const maps[] = {&w.listeners, &w.grants, &w.policies, &w.doors, &w.listener_hosts};
+    struct map *const maps[] = {&w.listeners, &w.grants, &w.policies, &w.doors};
     for (size_t i = 0; i < ARRAY_LEN(maps); i++)
         map_release(maps[i]);
     MAP_RELEASE_WITH(&w.bytes.claims, fair_leave);
+}
+
+/* A route claims a host only if it attaches to a listener, which takes a trial. That ignores what this node's HAProxy
+ * refuses, so that all nodes agree. */
+void gateways_settle_hosts(const struct model_input *ingresses, const struct gateway_input *in,
+                           const struct host_record *record, struct host_owners *ret)
+{
+    SCOPED(model_release) struct model scratch = {};
+    SCOPED(gateways_release) struct gateways made = {};
+    struct gateway_input trial = *in;
+    trial.excluded = NULL;
+    trial.claims = ret;
+
+    host_owners_init(ret, in->namespaces);
+    model_add_claims(ingresses, ret);
+    model_make(&(struct model_input){}, &scratch);
+    gateways_make(&trial, &scratch, &made);
+    host_record_settle(record, ret);
 }
 
 bool gateways_pass_through(const struct gateways *g, const struct model *m)

@@ -9,6 +9,7 @@
 #include "common/encoding/json.h"
 #include "common/mem.h"
 #include "netproxy/ingress/model/certificates.h"
+#include "netproxy/ingress/model/host_record.h"
 #include "netproxy/ingress/model/model.h"
 
 #define GATEWAY_GROUP "gateway.networking.k8s.io"
@@ -32,6 +33,9 @@ enum gateway_kind {
 extern const struct gateway_names {
     const char *kind, *resource;
 } gateway_names[GATEWAY_KINDS];
+
+/* Older releases of the Gateway API serve some kinds only in other versions. Empty: the CRD is not served yet. */
+struct slice gateway_served_version(const struct json *definition);
 
 /* One match of a rule for one host. */
 struct gateway_match {
@@ -76,6 +80,7 @@ struct gateway_input {
     const struct map *excluded;              /* as in struct model_input */
     const struct map *namespaces;            /* name → struct object *; may be NULL */
     const struct certificates *certificates; /* for their names; may be NULL */
+    struct host_owners *claims;              /* gets those of listeners and routes; may be NULL */
 };
 
 struct gateways {
@@ -86,6 +91,9 @@ struct gateways {
     size_t match_count, door_count, status_count, write_count;
 };
 
+/* Decides the owners of all hosts, for struct model_input. `*ret` borrows from the inputs. Release it. */
+void gateways_settle_hosts(const struct model_input *ingresses, const struct gateway_input *in,
+                           const struct host_record *record, struct host_owners *ret);
 /* Adds backends and certificates to the model, which also owns the strings and documents. Release `*ret`. */
 void gateways_make(const struct gateway_input *in, struct model *m, struct gateways *ret);
 bool gateways_pass_through(const struct gateways *g, const struct model *m); /* on the shared port for HTTPS */

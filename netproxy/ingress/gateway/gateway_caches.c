@@ -21,7 +21,6 @@ struct gateway_caches {
     struct env *env;
     struct kube_client *client;
     struct kind_cache of[GATEWAY_KINDS];
-    struct informer *namespaces;
     unsigned open;
     bool impatient;
     struct timer patience;
@@ -34,7 +33,7 @@ static bool is_settled(const struct informer *i) { return i == NULL || informer_
 
 bool gateway_caches_settled(const struct gateway_caches *g)
 {
-    bool is = is_settled(g->namespaces);
+    bool is = true;
     for (size_t k = 0; k < GATEWAY_KINDS; k++)
         is &= is_settled(g->of[k].definition) && is_settled(g->of[k].objects);
     return is || g->impatient;
@@ -46,17 +45,12 @@ const struct map *gateway_caches_of(const struct gateway_caches *g, enum gateway
     return i == NULL || !informer_synced(i) ? NULL : informer_objects(i);
 }
 
-uint64_t gateway_caches_version(const struct gateway_caches *g, enum gateway_kind kind)
+bool gateway_caches_complete(const struct gateway_caches *g)
 {
-    const struct kind_cache *c = &g->of[kind];
-    if (c->objects != NULL)
-        return informer_version(c->objects);
-    return informer_synced(c->definition) ? UINT64_MAX : 0;
-}
-
-const struct map *gateway_caches_namespaces(const struct gateway_caches *g)
-{
-    return g->namespaces == NULL ? NULL : informer_objects(g->namespaces);
+    for (const struct kind_cache *c = g->of; c < g->of + GATEWAY_KINDS; c++)
+        if (!informer_synced(c->objects != NULL ? c->objects : c->definition))
+            return false;
+    return true;
 }
 
 static void cache_synced(void *arg)
@@ -86,20 +80,6 @@ static const struct reduce_field definition_fields[] = {
 static const struct reduction definition_table = {REDUCE_FIELDS(definition_fields)};
 
 static void keep_conditions(struct slice json, struct buf *out) { reduce_write(&definition_table, json, out); }
-
-/* Older releases of the Gateway API serve some kinds only in other versions. Empty: the CRD is not served yet. */
-static struct slice served_version(const struct json *definition)
-{
-    struct slice version = SLICE("");
-    bool is_established = false;
-    for (struct json_iterator i = json_iterate(json_at(definition, "status.conditions")); json_next(&i);)
-        is_established |= slice_is(json_string_at(i.value, "type"), "Established") &&
-                          slice_is(json_string_at(i.value, "status"), "True");
-    for (struct json_iterator i = json_iterate(json_at(definition, "spec.versions")); is_established && json_next(&i);)
-        if (json_bool_at(i.value, "served", false) && !slice_is(version, "v1"))
-            version = json_string_at(i.value, "name");
-    return version;
-}
 
 static struct informer *watch(struct kind_cache *c, const char *path)
 {
@@ -143,14 +123,12 @@ static void definition_changed(void *arg, UNUSED struct object *old, struct obje
     }
 
     struct json_doc *d = json_doc_new();
-    const struct slice version = served_version(object_tree(new, d));
+    const struct slice version = gateway_served_version(object_tree(new, d));
     char *path = kube_path("/apis/" GATEWAY_GROUP "/%.*s/%s", SLICE_ARGS(version), gateway_names[c->kind].resource);
     if (version.size > 0 && (c->path == NULL || strcmp(path, c->path) != 0)) {
         stop_watching(c);
         c->path = mem_strdup(path);
         c->objects = watch(c, c->path);
-        if (c->kind == GATEWAY_GATEWAYS && g->namespaces == NULL)
-            g->namespaces = watch(c, "/api/v1/namespaces");
         g->impatient = false;
         loop_timer_start(&g->env->loop, &g->patience, PATIENCE_MS);
     }
@@ -184,8 +162,6 @@ void gateway_caches_close(struct gateway_caches *g, void (*closed)(void *arg), v
 {
     closing_begin(&g->close, closed, arg);
     loop_timer_stop(&g->env->loop, &g->patience);
-    if (g->namespaces != NULL)
-        informer_close(g->namespaces, part_closed, g);
     for (size_t k = 0; k < GATEWAY_KINDS; k++) {
         if (g->of[k].objects != NULL)
             informer_close(g->of[k].objects, part_closed, g);

@@ -17,10 +17,7 @@ struct gateway_caches *gateway_caches_new(struct env *env, struct kube_client *c
 bool gateway_caches_settled(const struct gateway_caches *g);
 /* key → struct object *. NULL: the kind has not been listed. */
 const struct map *gateway_caches_of(const struct gateway_caches *g, enum gateway_kind kind);
-/* As informer_version. UINT64_MAX: the cluster does not have the kind. */
-uint64_t gateway_caches_version(const struct gateway_caches *g, enum gateway_kind kind);
-/* For the selectors of listeners. NULL without Gateways. */
-const struct map *gateway_caches_namespaces(const struct gateway_caches *g);
+bool gateway_caches_complete(const struct gateway_caches *g); /* every kind that the cluster has is listed */
 void gateway_caches_close(struct gateway_caches *g, void (*closed)(void *arg), void *arg);
 
 #endif

@@ -68,31 +68,71 @@ bool gateway_host_includes(struct slice pattern, struct slice host)
            slice_has_suffix(host, slice_from(pattern, 1));
 }
 
-/* Without a hostname, a certificate serves the names that it contains. */
-static const char *use_certificate(struct gateway_work *w, const struct listener *l, const char *secret)
+/* HAProxy's wildcards cover one label, as those of certificates do. */
+static bool is_one_label_below(struct slice wildcard, struct slice host)
 {
-    struct model *m = w->model;
-    struct slice names = l->hostname.size > 0 || w->in->certificates == NULL
-                             ? l->hostname
-                             : certificates_names(w->in->certificates, slice_str(secret));
-    const size_t list_bytes = (names.size / 2 + 1) * sizeof(char *);
-    const char *excess = gateway_charge(w, l->gateway, CERTIFICATE_BYTES + names.size + list_bytes);
-    if (excess != NULL)
-        return excess;
-    struct certificate_use use = {.secret = secret,
-                                  .hosts = arena_alloc(&m->arena, list_bytes),
-                                  .object = l->gateway,
-                                  .door = l->door,
-                                  .is_default = l->door != 0 && l->hostname.size == 0};
+    return slice_has_prefix(wildcard, SLICE("*.")) &&
+           slice_equal(slice_from(wildcard, 1), slice_from(host, slice_find(host, '.')));
+}
+
+/* HAProxy may prefer a wildcard's certificate to a host's own. host_tls.c prevents that on the shared ports. */
+static void use_for_wildcard(struct gateway_work *w, const struct listener *l, struct certificate_use use,
+                             struct slice wildcard)
+{
+    struct arena *arena = &w->model->arena;
+    use.hosts = arena_alloc(arena, (1 + (size_t)__builtin_popcountll(l->narrower)) * sizeof *use.hosts);
+    use.hosts[0] = arena_strdup(arena, wildcard);
+    use.host_count = 1;
+
+    for (uint64_t rest = l->narrower; rest != 0; rest &= rest - 1) {
+        const struct slice host = l->siblings[__builtin_ctzll(rest)].hostname;
+        if (is_one_label_below(wildcard, host))
+            use.hosts[use.host_count++] = arena_printf(arena, "!%.*s", SLICE_ARGS(host));
+    }
+    model_add_use(w->model, use);
+}
+
+/* `names` has a line for each. Only those count whose requests the listener gets. */
+static void use_for_names(struct gateway_work *w, const struct listener *l, struct certificate_use use,
+                          struct slice names)
+{
+    use.hosts = arena_alloc(&w->model->arena, (names.size / 2 + 1) * sizeof *use.hosts);
+
     while (names.size > 0) {
         const struct slice name = slice_cut(&names, '\n');
-        if (model_is_host(name))
-            use.hosts[use.host_count++] = arena_strdup(&m->arena, name);
+        if (!model_is_host(name) || !gateway_host_includes(l->hostname, name) || listener_cedes(l, name) ||
+            (use.wildcard != NULL && is_one_label_below(l->hostname, name)))
+            continue;
+        if (l->door == 0 && l->hostname.size == 0)
+            host_owners_add(w->in->claims, host_claim_of(OWNER_CERTIFICATE, l->gateway, name));
+        if (l->door != 0 && name.data[0] == '*')
+            use_for_wildcard(w, l, use, name);
+        else
+            use.hosts[use.host_count++] = arena_strdup(&w->model->arena, name);
     }
-    for (size_t i = 0; l->door == 0 && i < use.host_count; i++)
-        host_owners_note(&m->owners, slice_str(use.hosts[i]),
-                         (struct host_owner){OWNER_CERTIFICATE, .object = l->gateway});
-    model_add_use(m, use);
+    if (use.host_count > 0 || use.is_default)
+        model_add_use(w->model, use);
+}
+
+/* A listener's wildcard covers any number of labels, so the certificate also serves its own names further below. Without
+ * a hostname, it serves all of them. */
+static const char *use_certificate(struct gateway_work *w, const struct listener *l, const char *secret)
+{
+    const bool is_wide = l->hostname.size == 0 || l->hostname.data[0] == '*';
+    const struct slice names =
+        is_wide && w->in->certificates != NULL ? certificates_names(w->in->certificates, slice_str(secret)) : SLICE("");
+    const size_t bytes = l->hostname.size + names.size;
+    const char *excess = gateway_charge(w, l->gateway, CERTIFICATE_BYTES + bytes + (bytes / 2 + 1) * sizeof(char *));
+    if (excess != NULL)
+        return excess;
+
+    struct certificate_use use = {
+        .secret = secret, .object = l->gateway, .door = l->door, .is_default = l->door != 0 && l->hostname.size == 0};
+    if (l->hostname.size > 0) {
+        use_for_names(w, l, use, l->hostname);
+        use.wildcard = arena_strdup(&w->model->arena, l->hostname);
+    }
+    use_for_names(w, l, use, names);
     return NULL;
 }
 
@@ -379,6 +419,8 @@ void listeners_add(struct gateway_work *w, const struct json *gateway)
     for (size_t i = 0; i < count; i++) {
         accept_listener(w, of, &of->all[i]);
         accepted += of->all[i].refusal == NULL;
+        if (of->all[i].refusal == NULL && !needs_own)
+            host_owners_add(w->in->claims, listener_claim(&of->all[i], OWNER_LISTENER, gateway, of->all[i].hostname));
     }
     const struct json *addresses = !needs_own ? w->in->addresses : of == NULL ? NULL : gateway_dedicate(w, of);
     for (size_t i = 0; i < count; i++) {
@@ -433,6 +475,14 @@ struct listeners *listeners_of(const struct gateway_work *w, const struct json *
         (json_get(parent, "group") != NULL && !slice_is(json_string_at(parent, "group"), GATEWAY_GROUP)))
         return NULL;
     return listeners_find(w, gateway_namespace_of(parent, route), json_string_at(parent, "name"));
+}
+
+struct host_claim listener_claim(const struct listener *l, enum owner_kind kind, const struct json *object,
+                                 struct slice host)
+{
+    struct host_claim c = host_claim_of(kind, object, host);
+    c.gateway = json_string_at(l->gateway, "metadata.namespace");
+    return c;
 }
 
 static struct slice label_of(void *object, struct slice key) { return object_label(object, key); }

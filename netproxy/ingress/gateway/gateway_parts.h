@@ -10,7 +10,6 @@
 #include "netproxy/ingress/model/rule_parts.h"
 
 #define GATEWAY_ENTRY_BYTES 256 /* charged for a listener or a match, besides the user's text in it */
-#define GATEWAY_HELD_MAX 64     /* claims of a route that is not served, for which its namespace is not charged */
 #define GATEWAY_PARENTS_MAX 32  /* these two are limits of the Gateway API, which a CRD may lack */
 #define GATEWAY_HOSTNAMES_MAX 16
 
@@ -48,11 +47,10 @@ struct gateway_work {
     struct gateways *out;
     struct map listeners; /* "namespace/name" of a Gateway of this controller → struct listeners * */
     struct shares bytes;
-    struct map grants;   /* "from-kind from-namespace to-kind to-namespace name"; an empty name stands for all */
-    struct map policies; /* "namespace/service" → struct policy_target * */
-    struct map doors;    /* their ports */
-    /* "namespace[/gateway[/listener]]", of any class → an array of hostnames */
-    struct map listener_hosts;
+    struct map grants;          /* "from-kind from-namespace to-kind to-namespace name"; an empty name stands for all */
+    struct map policies;        /* "namespace/service" → struct policy_target * */
+    struct map doors;           /* their ports */
+    struct host_claim hostless; /* the oldest route or Ingress on the shared ports without a host */
     struct tls_policy *all_policies;
     size_t policy_count;
 };
@@ -74,11 +72,11 @@ struct attached {
     const char *note;        /* a warning for its author, or NULL */
     const char *unresolved;  /* a reference that cannot be resolved */
     const char *unresolved_reason;
-    const char *taken; /* the message about a host of another namespace, or NULL */
+    struct host_claim lost; /* the first host that it does not get; its object is NULL if there is none */
+    bool awaits_record;     /* its status is not known yet */
     /* Each match is written once for each host and listener, so a small route can expand to gigabytes. */
     size_t copies, copies_bytes; /* their number, and the names that they add to a match */
     struct work_budget budget;   /* a unit of work is a copy of a match */
-    size_t held_count;
 };
 
 /* gateway_status.c. A condition that holds without a message has its type as the reason. */
@@ -100,6 +98,8 @@ void listeners_add(struct gateway_work *w, const struct json *gateway);
 struct listeners *listeners_find(const struct gateway_work *w, struct slice namespace, struct slice name); /* or NULL */
 /* The same for an element of a route's parentRefs. */
 struct listeners *listeners_of(const struct gateway_work *w, const struct json *parent, const struct json *route);
+struct host_claim listener_claim(const struct listener *l, enum owner_kind kind, const struct json *object,
+                                 struct slice host);
 bool listener_allows(const struct gateway_work *w, const struct listener *l, const struct attached *a);
 bool listener_cedes(const struct listener *l, struct slice host); /* a more specific sibling has all of its requests */
 void listeners_finish(struct gateway_work *w);                    /* completes their statuses */
@@ -107,10 +107,6 @@ void listeners_finish(struct gateway_work *w);                    /* completes t
 /* gateway_service.c: sets the doors of a dedicated Gateway's accepted listeners, and returns its addresses in the
  * format of an Ingress's status. */
 const struct json *gateway_dedicate(struct gateway_work *w, struct listeners *of);
-
-/* gateway_detached.c: all Gateways are added before the first route. */
-void detached_add_gateway(struct gateway_work *w, const struct json *gateway);
-void detached_hold_hosts(struct gateway_work *w, const struct json *route);
 
 /* gateway_grants.c */
 void grants_read(struct gateway_work *w);

@@ -582,6 +582,7 @@ static void put_certificates(const struct model *m, unsigned door, struct buf *o
         config_certificate_name(slice_str(usual->secret), out);
     else
         buf_append_str(out, CONFIG_DEFAULT_CERTIFICATE);
+    buf_append_str(out, " *"); /* without a filter, its own names would compete with the other lines */
     for (size_t i = 0; i < m->certificate_count; i++)
         if (m->certificates[i].door == door)
             put_use(m, &m->certificates[i], &covered, out);

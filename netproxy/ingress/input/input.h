@@ -20,7 +20,7 @@ enum input_kind {
     INPUT_SERVICES,
     INPUT_SLICES,
     INPUT_NAMESPACES,
-    INPUT_CLAIMS, /* the ConfigMap of claim_order.h */
+    INPUT_CLAIMS, /* the ConfigMap of host_record.h */
     INPUT_KINDS
 };
 

@@ -1,14 +1,14 @@
-/* Records which namespace has claimed a host first, so that a route takes no requests from the Ingresses or
- * Gateways of other namespaces. Pure. gateway.c makes the claims, oldest object first, and sites.c prints them.
- * claim_order.c then corrects their order.
+/* Decides which namespace a host belongs to: the one that first served it. Pure. host_record.c reads the owners from
+ * their record, and prints the next one. A new owner serves nothing until it has been read from there.
  *
- * A pattern is a host name, ".example.com" for one more label, "*.example.com" for one or more, or "" for the hosts
- * that no other pattern matches. A request belongs to the owner of its most specific pattern. */
+ * A pattern is a host name, ".example.com" for one more label, or "*.example.com" for one or more. A request belongs to
+ * the owner of its most specific pattern. */
 #ifndef NETPROXY_INGRESS_MODEL_HOST_OWNERS_H
 #define NETPROXY_INGRESS_MODEL_HOST_OWNERS_H
 
 #include "common/base.h"
 #include "common/encoding/json.h"
+#include "common/list.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -17,65 +17,97 @@
 #define OWNER_NAMESPACE "/%.*s/"
 #define OWNER_GATEWAYS "@%.*s@" /* all routes of this namespace's Gateways share the host */
 
-/* On the object that owns a host: the namespaces whose Ingresses may use it too, or "*". */
+/* On the owner's oldest object for a host: the namespaces whose Ingresses may use it too, or "*". */
 #define OWNER_SHARES_ANNOTATION "keelson.io/share-hosts"
+#define OWNERS_BYTES_MAX ((size_t)900 * 1024) /* a ConfigMap holds 1 MiB */
 
-enum owner_kind { OWNER_INGRESS, OWNER_LISTENER, OWNER_ROUTE, OWNER_CERTIFICATE /* is only noted, and owns nothing */ };
+/* A listener only keeps the routes of other namespaces' Gateways away. A certificate owns nothing: its line tells
+ * whether it is older than a host's owner. */
+enum owner_kind { OWNER_INGRESS, OWNER_LISTENER, OWNER_ROUTE, OWNER_CERTIFICATE };
 
-/* A claim that is not served gets no new line in the record of claim_order.h, but keeps its line and its host. */
-enum claim_state {
-    CLAIM_SERVED,
-    CLAIM_BROKEN,   /* its object has a mistake, or lacks a class or a certificate */
-    CLAIM_ORPHANED, /* it is detached, but the record says that it had the host from a listener */
-    CLAIM_DETACHED, /* it only names the host, and its Gateway has not admitted it */
-    CLAIM_UNSEEN,   /* only its line is known, because a cache lags */
+/* An object's wish for a pattern. */
+struct host_claim {
+    enum owner_kind kind;
+    struct slice pattern, namespace;
+    const struct json *object; /* NULL: only a line of 1.2.0 is known */
+    struct slice gateway;      /* the namespace of a route's or a listener's Gateway */
+    bool is_idle;              /* the object is not served, so it gains no host */
+
+    /* host_owners_add sets these. */
+    struct slice key;
+    size_t sequence;
 };
 
+/* One namespace of a name. */
+struct host_tenant {
+    struct slice name, uid;
+    bool is_present; /* otherwise the cache lacks it: it keeps its hosts, and serves none */
+    bool is_full;    /* a line has exceeded its share */
+    size_t bytes;
+};
+
+/* A line of the record. */
 struct host_owner {
     enum owner_kind kind;
-    const struct json *object;
-    const struct json *gateway; /* NULL for an Ingress */
-    size_t rank;                /* its place among all claims */
-    enum claim_state state;
-
-    struct slice listener;  /* for a route: the hostname of the listener that admits it, or empty */
-    bool precedes_listener; /* its namespace's line is older than that listener's */
-};
-
-struct host_claim {
-    struct slice pattern;
-    struct host_owner claimant;
-    struct slice line;  /* its text in the record */
-    size_t recorded_at; /* the line's offset there, or SIZE_MAX */
+    struct slice pattern, key; /* "serves *.example.com" */
+    struct host_tenant *tenant;
+    struct host_tenant *gateway; /* the routes of its Gateways share the host; may be NULL */
+    const struct json *object;   /* the tenant's oldest one for the pattern; may be NULL */
+    bool is_new;                 /* the record lacks it */
+    size_t rank;                 /* its place in the record */
+    struct list link;
 };
 
 struct host_owners {
-    struct arena *arena;
-    struct map by_pattern; /* → struct host_owner * */
-    bool is_exclusive;     /* the Ingresses of several namespaces do not divide a host, unless its owner admits them */
-
-    /* These are for claim_order.c. */
-    bool notes_claims;
+    struct arena arena;
+    const struct map *namespaces; /* name → struct object *; NULL: every namespace exists */
     struct host_claim *claims;
-    size_t claim_count, claim_capacity;
-    struct map by_line; /* → the first struct host_claim * */
-    struct map orphans; /* "namespace/name" → a route whose Gateway or listener is missing */
+    size_t claim_count, claim_capacity, bytes;
+    struct list lines;
+    struct map tenants;                    /* name → struct host_tenant * */
+    struct map by_key;                     /* → struct host_owner *, as are the next four */
+    struct map by_pattern;                 /* the owners that count for requests */
+    struct map planned, served, listeners; /* these include the new lines: both kinds, and each alone */
 };
 
-/* Stands for an object of which only the namespace is known. */
-const struct json *host_owner_stand_in(struct json_doc *d, struct slice namespace);
-/* Only adds to `claims`. The pattern must live as long as `o`. */
-void host_owners_note(struct host_owners *o, struct slice pattern, struct host_owner claimant);
-/* Returns NULL if the claimant may serve the pattern, or else the owner that has precedence. */
-const struct host_owner *host_owners_claim(struct host_owners *o, struct slice pattern, struct host_owner claimant);
-/* The same result, but the claimant does not become an owner. */
-const struct host_owner *host_owners_check(const struct host_owners *o, struct slice pattern,
-                                           struct host_owner claimant);
+enum host_verdict { HOST_SERVED, HOST_TAKEN, HOST_UNRECORDED, HOST_NO_ROOM };
+
+void host_owners_init(struct host_owners *o, const struct map *namespaces);
+void host_owners_release(struct host_owners *o);
+
+/* --- deciding --- */
+
+struct host_claim host_claim_of(enum owner_kind kind, const struct json *object, struct slice pattern);
+struct slice host_claim_key(const struct host_claim *c, struct arena *arena);
+/* `o` may be NULL. It keeps the claim's object and namespaces until its release. */
+void host_owners_add(struct host_owners *o, struct host_claim c);
+struct host_tenant *host_owners_tenant(struct host_owners *o, struct slice name);
+/* Counts the bytes, unless the tenant would have more than is still free. */
+bool host_owners_charge(struct host_owners *o, struct host_tenant *t, size_t bytes);
+/* Adds a line that the record has, before `next` or at the end. NULL: its key has one already. */
+struct host_owner *host_owners_restore(struct host_owners *o, const struct host_claim *c, struct host_owner *next);
+void host_owners_sort(struct host_owners *o); /* the claims: served ones first, then by age */
+/* The line before which the claim's own belongs, or NULL for the end. */
+struct host_owner *host_owners_place(const struct host_owners *o, const struct host_claim *c);
+/* Gives the lines their objects, and adds a line for each sorted claim that does not yield. */
+void host_owners_grant(struct host_owners *o);
+void host_owners_assume_written(struct host_owners *o); /* for a preview */
+
+/* --- results; `o` may be NULL, and then no host has an owner and all are served --- */
+
 const struct host_owner *host_owners_find(const struct host_owners *o, struct slice pattern); /* or NULL */
-/* Whether the object is of the owner's namespace, or of one with which the owner shares its hosts. */
-bool host_owner_admits(const struct host_owner *owner, const struct json *object);
+enum host_verdict host_owners_judge(const struct host_owners *o, const struct host_claim *c);
+const char *host_owners_explain(const struct host_owners *o, const struct host_claim *c, struct arena *arena);
+/* The rank of the first listener or certificate of the object's namespace with that pattern, or SIZE_MAX. */
+size_t host_owners_tls_rank(const struct host_owners *o, const struct json *object, struct slice pattern);
+
+bool host_tenant_is(const struct host_tenant *t, struct slice namespace); /* `t` may be NULL */
+/* Whether the owner has precedence over the claim. It may still admit an Ingress to the remaining paths. */
+bool host_owner_precedes(const struct host_owner *owner, const struct host_claim *c);
+/* Whether it is the owner's namespace, or one with which the owner shares its hosts. */
+bool host_owner_admits(const struct host_owner *owner, struct slice namespace);
 const char *host_owner_tenants(const struct host_owner *owner, struct arena *arena); /* those: "/shop/blog/" or "*" */
 const char *host_owner_name(const struct host_owner *owner, struct arena *arena);    /* "Ingress shop/web" */
-const char *host_owner_text(struct slice pattern, const struct host_owner *owner, struct arena *arena);
+const char *host_owner_text(const struct host_owner *owner, struct arena *arena);
 
 #endif

@@ -3,7 +3,6 @@
  * their owners. */
 #include "common/base.h"
 
-#include "netproxy/ingress/model/claim_order.h"
 #include "netproxy/ingress/model/model_parts.h"
 
 /* HAProxy limits a line of a certificate list to 2048 words and 64 KiB. */
@@ -13,6 +12,7 @@
 struct settling {
     struct model *m;
     struct map routed; /* the keys of model_tenant_key for all routes */
+    struct map asking; /* host, as in routes → an Ingress that asks for client certificates there */
     struct map chosen; /* host, as in routes → the oldest struct certificate_use * */
 };
 
@@ -28,32 +28,44 @@ static struct slice domain_of(struct slice host)
 /* Whether an Ingress or a Gateway may set the certificate or the redirect of a host, by the pattern `named`. */
 static bool may_secure(const struct settling *s, const struct json *object, struct slice host, struct slice named)
 {
-    struct model *m = s->m;
-    const struct host_owner *owner = host_owners_find(&m->owners, host);
-    const bool is_gateway = json_at(object, "spec.gatewayClassName") != NULL;
-
-    if (owner == NULL || host_owner_admits(owner, object) || model_same_namespace(owner->gateway, object))
+    const struct host_owner *owner = host_owners_find(s->m->owners, host);
+    const struct slice namespace = json_string_at(object, "metadata.namespace");
+    if (owner == NULL || host_owner_admits(owner, namespace) || host_tenant_is(owner->gateway, namespace))
         return true;
-    if (m->claims == NULL)
-        return model_by_age(&object, &owner->object) < 0;
 
+    const bool is_gateway = json_at(object, "spec.gatewayClassName") != NULL;
     const bool is_wildcard = host.data[0] == '.'; /* the hosts of its own namespace may depend on it */
-    return (is_gateway || is_wildcard) && claim_order_tls_rank(m->claims, object, named) < owner->rank;
+    return (is_gateway || is_wildcard) && host_owners_tls_rank(s->m->owners, object, named) < owner->rank;
 }
 
 /* A namespace that serves paths of a shared host may do so too, but not by a wildcard. */
-static bool may_name(const struct settling *s, const struct json *object, struct slice host)
+static bool may_name(const struct settling *s, const struct json *object, struct slice host, struct slice named)
 {
-    return may_secure(s, object, host, host) || map_get(&s->routed, model_tenant_key(s->m, host, object)) != NULL;
+    return may_secure(s, object, host, named) || map_get(&s->routed, model_tenant_key(s->m, host, object)) != NULL;
 }
 
 /* --- certificates --- */
 
-static bool came_first(const struct model *m, struct slice host, const struct json *a, const struct json *b)
+static struct slice named_by(const struct certificate_use *use, struct slice host)
 {
-    if (m->claims == NULL || host.data[0] != '.' || model_same_namespace(a, b))
-        return model_is_older(a, b);
-    return claim_order_tls_rank(m->claims, a, host) < claim_order_tls_rank(m->claims, b, host);
+    return use->wildcard != NULL ? slice_str(use->wildcard) : host;
+}
+
+/* As for requests, the object that names the host more closely wins. */
+static size_t closeness(const struct certificate_use *use)
+{
+    return use->wildcard == NULL ? SIZE_MAX : strlen(use->wildcard);
+}
+
+static bool precedes(const struct model *m, struct slice host, const struct certificate_use *a,
+                     const struct certificate_use *b)
+{
+    if (closeness(a) != closeness(b))
+        return closeness(a) > closeness(b);
+    if (host.data[0] != '.' || model_same_namespace(a->object, b->object))
+        return model_is_older(a->object, b->object);
+    return host_owners_tls_rank(m->owners, a->object, named_by(a, host)) <
+           host_owners_tls_rank(m->owners, b->object, named_by(b, host));
 }
 
 static void choose_oldest(struct settling *s)
@@ -64,7 +76,8 @@ static void choose_oldest(struct settling *s)
         for (size_t k = 0; use->door == 0 && k < use->host_count; k++) {
             const struct slice host = pattern_of(use->hosts[k]);
             const struct certificate_use *other = map_get(&s->chosen, host);
-            if (may_name(s, use->object, host) && (other == NULL || came_first(s->m, host, use->object, other->object)))
+            if (may_name(s, use->object, host, named_by(use, host)) &&
+                (other == NULL || precedes(s->m, host, use, other)))
                 map_put(&s->chosen, host, use);
         }
     }
@@ -80,7 +93,7 @@ static void report_taken(struct settling *s, const struct certificate_use *use, 
         message = arena_printf(&m->arena, "the certificate of %s is already set by Secret %s", host, chosen->secret);
     else
         message = arena_printf(&m->arena, "Secret %s is not used for %s, which belongs to %s", use->secret, host,
-                               host_owner_name(host_owners_find(&m->owners, pattern_of(host)), &m->arena));
+                               host_owner_name(host_owners_find(m->owners, pattern_of(host)), &m->arena));
     model_problem(m, use->object, "Taken", message);
 }
 
@@ -89,9 +102,9 @@ static void drop_taken_hosts(struct settling *s, struct certificate_use *use)
     size_t kept = 0;
     for (size_t i = 0; i < use->host_count; i++) {
         const struct certificate_use *chosen = map_get(&s->chosen, pattern_of(use->hosts[i]));
-        if (chosen != NULL && model_same_namespace(chosen->object, use->object))
+        if (chosen != NULL && model_same_namespace(chosen->object, use->object) && closeness(chosen) == closeness(use))
             use->hosts[kept++] = use->hosts[i];
-        else if (kept == i) /* one Event for a Secret */
+        else if (kept == i && use->wildcard == NULL) /* one Event for a Secret, and only about what its object names */
             report_taken(s, use, use->hosts[i]);
     }
     use->host_count = kept;
@@ -118,7 +131,7 @@ static void lend_wildcards(struct settling *s)
     for (size_t at = 0; (e = map_next(&m->clients, &at)) != NULL;) {
         const struct certificate_use *wide = map_get(&s->chosen, domain_of(map_key(e)));
         if (wide != NULL && map_get(&s->chosen, map_key(e)) == NULL &&
-            may_secure(s, wide->object, map_key(e), domain_of(map_key(e))))
+            may_secure(s, wide->object, map_key(e), named_by(wide, domain_of(map_key(e)))))
             lent[count++] = model_use_for(m, wide->object, wide->secret, map_key(e));
     }
     for (size_t i = 0; i < count; i++)
@@ -162,13 +175,12 @@ static void except_from_wildcard(struct settling *s, struct slice host)
     struct model *m = s->m;
     const struct slice domain = domain_of(host);
     const struct certificate_use *wide = map_get(&s->chosen, domain), *own = map_get(&s->chosen, host);
-    const bool asks_clients = map_get(&m->clients, domain) != NULL;
-    if (wide == NULL && !asks_clients)
+    const struct json *of = wide != NULL ? wide->object : map_get(&s->asking, domain);
+    if (of == NULL)
         return;
 
-    const struct json *of = wide != NULL ? wide->object : host_owners_find(&m->owners, domain)->object;
     const bool is_other = own != NULL && (wide == NULL || strcmp(own->secret, wide->secret) != 0);
-    if (is_other || !may_secure(s, of, host, domain))
+    if (is_other || !may_secure(s, of, host, wide == NULL ? domain : named_by(wide, domain)))
         (void)model_except_host(m, of, host); /* it reports a failure */
 }
 
@@ -182,7 +194,7 @@ static void add_redirects(struct settling *s)
     for (size_t at = 0; (e = map_next(&m->tls_hosts, &at)) != NULL;) {
         struct slice key = map_key(e);
         const struct slice host = slice_cut(&key, ' ');
-        if (map_get(&m->secure, host) == NULL && may_name(s, e->value, host))
+        if (map_get(&m->secure, host) == NULL && may_name(s, e->value, host, host))
             map_put(&m->secure, host, e->value);
     }
 }
@@ -194,7 +206,8 @@ static void except_from_redirect(struct settling *s, struct slice host, const st
 
     if (wide == NULL || map_get(&m->secure, host) != NULL || may_secure(s, wide, host, domain_of(host)))
         return;
-    if (map_get(&m->tls_hosts, model_tenant_key(m, domain_of(host), owner->object)) == NULL)
+    SCOPED_TEXT char *key = mem_printf("%.*s %.*s", SLICE_ARGS(domain_of(host)), SLICE_ARGS(owner->tenant->name));
+    if (map_get(&m->tls_hosts, slice_str(key)) == NULL)
         map_put(&m->plain, host, m);
 }
 
@@ -205,8 +218,11 @@ void model_settle_tls(struct model *m)
     struct settling s = {.m = m};
     struct map_entry *e;
 
-    for (size_t i = 0; i < m->route_count; i++)
-        map_put(&s.routed, model_tenant_key(m, slice_str(m->routes[i].host), m->routes[i].ingress), m);
+    for (const struct route *r = m->routes; r < m->routes + m->route_count; r++) {
+        map_put(&s.routed, model_tenant_key(m, slice_str(r->host), r->ingress), m);
+        if (r->client != NULL && map_get(&s.asking, slice_str(r->host)) == NULL)
+            map_put(&s.asking, slice_str(r->host), (void *)(uintptr_t)r->ingress);
+    }
 
     choose_oldest(&s);
     for (size_t i = 0; i < m->certificate_count; i++)
@@ -217,14 +233,14 @@ void model_settle_tls(struct model *m)
     choose_oldest(&s); /* the uses have moved */
 
     add_redirects(&s);
-    for (size_t at = 0; (e = map_next(&m->owners.by_pattern, &at)) != NULL;) {
+    for (size_t at = 0; m->owners != NULL && (e = map_next(&m->owners->by_pattern, &at)) != NULL;) {
         except_from_wildcard(&s, map_key(e));
         except_from_redirect(&s, map_key(e), e->value);
     }
     for (size_t at = 0; (e = map_next(&s.chosen, &at)) != NULL;)
-        if (map_get(&m->owners.by_pattern, map_key(e)) == NULL)
-            except_from_wildcard(&s, map_key(e));
+        except_from_wildcard(&s, map_key(e));
 
     map_release(&s.routed);
+    map_release(&s.asking);
     map_release(&s.chosen);
 }

@@ -101,7 +101,7 @@ static bool is_nginx_class(const struct json *class)
            slice_is(json_string(json_get(json_at(class, "metadata.annotations"), NGINX_CLASS_ANNOTATION)), "true");
 }
 
-static bool is_our_class(const struct json *class)
+bool model_is_our_class(const struct json *class)
 {
     return slice_is(json_string_at(class, "spec.controller"), INGRESS_CONTROLLER) || is_nginx_class(class);
 }
@@ -147,27 +147,23 @@ struct slice model_tenant_key(struct model *m, struct slice host, const struct j
 }
 
 /* All namespaces share the rules without a host. */
-const struct host_owner *model_barred_by(const struct model *m, const char *host, const struct json *ingress)
+bool model_is_barred(const struct model *m, const char *host, const struct json *ingress)
 {
-    if (m->claims == NULL || host[0] == '\0')
-        return NULL;
+    const struct host_claim claim = host_claim_of(OWNER_INGRESS, ingress, slice_str(host));
+    return host[0] != '\0' && host_owners_judge(m->owners, &claim) != HOST_SERVED;
+}
 
-    const struct host_owner *owner = host_owners_find(m->claims, slice_str(host));
-    return owner == NULL || host_owner_admits(owner, ingress) ? NULL : owner;
+void model_report_host(struct model *m, const struct host_claim *c)
+{
+    model_problem(m, c->object, host_owners_judge(m->owners, c) == HOST_TAKEN ? "Taken" : "NotRecorded",
+                  host_owners_explain(m->owners, c, &m->arena));
 }
 
 void model_report_barred(struct work *w, const struct annotated *a, const char *host)
 {
-    struct model *m = w->out;
-    const struct host_owner *owner = model_barred_by(m, host, a->ingress);
-    if (owner == NULL)
-        return;
-
-    model_problem(m, a->ingress, "Taken",
-                  arena_printf(&m->arena,
-                               "%s%s is not served: it belongs to the %s, whose annotation " OWNER_SHARES_ANNOTATION
-                               " does not list this namespace",
-                               host[0] == '.' ? "*" : "", host, host_owner_name(owner, &m->arena)));
+    const struct host_claim claim = host_claim_of(OWNER_INGRESS, a->ingress, slice_str(host));
+    if (model_is_barred(w->out, host, a->ingress))
+        model_report_host(w->out, &claim);
 }
 
 static struct slice note_key(enum host_note note, const char *host, const struct json *within, struct buf *out)
@@ -187,7 +183,7 @@ const struct annotated *model_noted(struct work *w, enum host_note note, const c
 
 void model_note(struct work *w, enum host_note note, const char *host, const struct annotated *a)
 {
-    if (model_barred_by(w->out, host, a->ingress) == NULL && model_noted(w, note, host, NULL) == NULL)
+    if (!model_is_barred(w->out, host, a->ingress) && model_noted(w, note, host, NULL) == NULL)
         map_put(&w->notes, buf_slice(&w->key), (void *)(uintptr_t)a);
     if (note != NOTE_USED && model_noted(w, note, host, a->ingress) == NULL)
         map_put(&w->notes, buf_slice(&w->key), (void *)(uintptr_t)a);
@@ -438,11 +434,11 @@ static void begin(struct work *w)
     const struct model_input *in = w->in;
     struct model *m = w->out;
 
-    *m = (struct model){.doc = json_doc_new(), .claims = in->claims};
-    m->backends.arena = m->owners.arena = &m->arena;
+    *m = (struct model){.doc = json_doc_new(), .owners = in->owners};
+    m->backends.arena = &m->arena;
 
     for (size_t i = 0; i < in->ingress_count; i++)
-        if (is_our_class(find_class(w, in->ingresses[i])) &&
+        if (model_is_our_class(find_class(w, in->ingresses[i])) &&
             json_at(in->ingresses[i], "metadata.deletionTimestamp") == NULL) {
             m->served = model_grown(m->served, m->served_count, sizeof *m->served);
             m->served[m->served_count++] = in->ingresses[i];
@@ -451,69 +447,48 @@ static void begin(struct work *w)
         qsort(m->served, m->served_count, sizeof *m->served, model_by_age);
 }
 
-static void add_claim(struct work *w, const struct json *ingress, enum claim_state state, struct slice host)
+static void add_claim(struct work *w, struct host_owners *o, struct host_claim c, struct slice host)
 {
-    struct model *m = w->out;
-    if (!model_is_host(host))
-        return;
-
-    const char *pattern = model_host_pattern(w, host);
-    if (state != CLAIM_SERVED) {
-        host_owners_note(&m->owners, slice_str(pattern), (struct host_owner){OWNER_INGRESS, ingress, .state = state});
-        return;
-    }
-
-    m->routes = model_grown(m->routes, m->route_count, sizeof *m->routes);
-    m->routes[m->route_count++] = (struct route){.host = pattern, .ingress = ingress};
+    c.pattern = slice_str(model_host_pattern(w, host));
+    if (model_is_host(host))
+        host_owners_add(o, c);
 }
 
-static void add_claims(struct work *w, const struct json *ingress, enum claim_state state)
+static void add_claims(struct work *w, struct host_owners *o, const struct json *ingress, bool is_idle)
 {
     const struct annotated a = {.ingress = ingress, .values = nginx_values(w->out->doc, ingress)};
     struct slice aliases = annotation(&a, "server-alias");
+    struct host_claim c = host_claim_of(OWNER_INGRESS, ingress, SLICE(""));
+    c.is_idle = is_idle;
 
     for (struct json_iterator rule = json_iterate(json_at(ingress, "spec.rules")); json_next(&rule);) {
         const struct slice host = json_string_at(rule.value, "host");
-        add_claim(w, ingress, state, host);
+        add_claim(w, o, c, host);
         if (host.size > 0 && annotation_is_on(&a, "from-to-www-redirect", false))
-            add_claim(w, ingress, state, nginx_www_twin(&w->out->arena, host));
+            add_claim(w, o, c, nginx_www_twin(&w->out->arena, host));
     }
     for (struct slice alias; (alias = nginx_next_item(&aliases)).size > 0;)
-        add_claim(w, ingress, state, json_string(rule_lower(w->out->doc, alias)));
-}
+        add_claim(w, o, c, json_string(rule_lower(w->out->doc, alias)));
 
-/* A certificate for a single name needs no line, because it follows the owner of that host. */
-static void note_wildcard_certificates(struct model *m, const struct json *ingress)
-{
+    /* A certificate for a single name needs no line, because it follows the owner of that host. */
+    c.kind = OWNER_CERTIFICATE;
     for (struct json_iterator tls = json_iterate(json_at(ingress, "spec.tls")); json_next(&tls);)
-        for (struct json_iterator i = json_iterate(json_get(tls.value, "hosts")); json_next(&i);) {
-            const struct slice host = json_string(i.value);
-            if (host.size > 0 && host.data[0] == '*' && model_is_host(host))
-                host_owners_note(&m->owners, host, (struct host_owner){OWNER_CERTIFICATE, .object = ingress});
-        }
+        for (struct json_iterator i = json_iterate(json_get(tls.value, "hosts")); json_next(&i);)
+            if (slice_has_prefix(json_string(i.value), SLICE("*")))
+                add_claim(w, o, c, json_string(i.value));
 }
 
-void model_make_claims(const struct model_input *in, struct model *ret)
+void model_add_claims(const struct model_input *in, struct host_owners *o)
 {
-    struct work w = {.in = in, .out = ret};
+    SCOPED(model_release) struct model scratch = {};
+    struct work w = {.in = in, .out = &scratch};
+
     begin(&w);
-    ret->owners.is_exclusive = true;
-    ret->owners.notes_claims = true;
-    for (size_t i = 0; i < ret->served_count; i++) {
-        add_claims(&w, ret->served[i], CLAIM_SERVED);
-        note_wildcard_certificates(ret, ret->served[i]);
-    }
+    for (size_t i = 0; i < scratch.served_count; i++)
+        add_claims(&w, o, scratch.served[i], false);
     for (size_t i = 0; i < in->ingress_count; i++)
         if (is_orphan(&w, in->ingresses[i]))
-            add_claims(&w, in->ingresses[i], CLAIM_BROKEN);
-}
-
-/* An Ingress keeps its host even if none of its paths is served. */
-static void adopt_claims(struct model *m)
-{
-    struct map_entry *e;
-    for (size_t at = 0; m->claims != NULL && (e = map_next(&m->claims->by_pattern, &at)) != NULL;)
-        map_put(&m->owners.by_pattern, map_key(e), e->value);
+            add_claims(&w, o, in->ingresses[i], true);
 }
 
 static bool turns_off(const struct json *class, const char *annotation)
@@ -539,9 +514,8 @@ void model_make(const struct model_input *in, struct model *ret)
 
     begin(&w);
     for (size_t i = 0; i < in->class_count; i++)
-        if (is_our_class(in->classes[i]))
+        if (model_is_our_class(in->classes[i]))
             check_class(ret, in->classes[i]);
-    adopt_claims(ret);
     add_ingresses(&w);
     add_orphans(&w);
     work_release(&w);
@@ -566,9 +540,6 @@ void model_release(struct model *m)
     map_release(&m->clients);
     map_release(&m->files);
     map_release(&m->passwords);
-    map_release(&m->owners.by_pattern);
-    map_release(&m->owners.by_line);
-    map_release(&m->owners.orphans);
     arena_clear(&m->arena);
     *m = (struct model){.arena = {.blocks = NULL}};
 }

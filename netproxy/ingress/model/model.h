@@ -68,6 +68,7 @@ struct certificate_use {
     const struct json *object; /* the Ingress or Gateway */
     unsigned door;             /* the port of a Gateway with its own address; 0: the shared ports */
     bool is_default;           /* it is the default at that door */
+    const char *wildcard;      /* the listener's, if the hosts are the certificate's names further below it; or NULL */
 };
 
 /* The hosts of a domain that do not get its wildcard's certificate. */
@@ -91,7 +92,7 @@ struct model_input {
     const struct map *excluded;
     const struct json *addresses;            /* this controller writes them into the status of Ingresses; may be NULL */
     const struct certificates *certificates; /* for their names; may be NULL */
-    const struct host_owners *claims;        /* see model_make_claims; NULL: namespaces share hosts */
+    const struct host_owners *owners;        /* from gateways_settle_hosts; NULL: no host has one */
 };
 
 struct model {
@@ -99,8 +100,7 @@ struct model {
     struct json_doc *doc;           /* holds the actions */
     struct route_map table, guards; /* sites_make completes them */
     struct backends backends;
-    struct host_owners owners;        /* gateways_make fills it */
-    const struct host_owners *claims; /* those of the input */
+    const struct host_owners *owners; /* those of the input */
     struct route *routes;             /* unique by sort, host and path, except those that are taken */
     struct route *orphans; /* the guarded paths of Ingresses that have lost their class, or lack their host */
     struct certificate_use *certificates;
@@ -125,11 +125,12 @@ struct shares {
 
 /* `*ret` borrows from the input's objects. Release it. */
 void model_make(const struct model_input *in, struct model *ret);
-/* `*ret` has an empty route for each host that an Ingress names. After gateways_make, its owners are the `claims` for
- * model_make. Release it. */
-void model_make_claims(const struct model_input *in, struct model *ret);
+void model_add_claims(const struct model_input *in, struct host_owners *o); /* for the hosts that Ingresses name */
 void model_release(struct model *m);
 
+bool model_is_our_class(const struct json *class);
+/* The Event for a host that the claim's object does not get. */
+void model_report_host(struct model *m, const struct host_claim *c);
 void model_add_use(struct model *m, struct certificate_use use);
 /* Gives each host the certificate and the redirect of one namespace. The owners must be complete. */
 void model_settle_tls(struct model *m);

@@ -58,8 +58,8 @@ bool model_same_namespace(const struct json *a, const struct json *b);
 const char *model_name_of(struct work *w, const struct json *object); /* "shop/web" */
 const char *model_host_pattern(struct work *w, struct slice host);    /* "*.example.com" → ".example.com" */
 struct slice model_tenant_key(struct model *m, struct slice host, const struct json *object); /* "host namespace" */
-/* The owner that keeps the Ingress from the host, or NULL. */
-const struct host_owner *model_barred_by(const struct model *m, const char *host, const struct json *ingress);
+/* True if another namespace has the host, or the record lacks it. */
+bool model_is_barred(const struct model *m, const char *host, const struct json *ingress);
 void model_report_barred(struct work *w, const struct annotated *a, const char *host); /* if it is */
 void model_keep_orphan(struct model *m, const struct route *r);
 bool model_host_is_usable(struct work *w, const struct json *ingress, struct slice host);

@@ -103,7 +103,7 @@ static void lose_to_other_namespace(struct work *w, const struct json *owner, st
 void model_add_route(struct work *w, struct route r)
 {
     struct model *m = w->out;
-    if (model_barred_by(m, r.host, r.ingress) != NULL) {
+    if (model_is_barred(m, r.host, r.ingress)) {
         if (route_is_guarded(&r)) /* a route of its namespace may share the host through a Gateway */
             model_keep_orphan(m, &r);
         return;

@@ -7,7 +7,7 @@
 #include "common/kube/object.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "netproxy/ingress/model/claim_order.h"
+#include "netproxy/ingress/model/host_record.h"
 #include "netproxy/ingress/status/reports.h"
 
 #define GATEWAY_CLASS_PATH "/apis/" GATEWAY_GROUP "/v1/gatewayclasses"
@@ -116,7 +116,8 @@ static void write_class(const struct findings *f)
     mem_free(body);
 }
 
-/* RBAC can limit a creation to one name only if it is an apply. */
+/* RBAC can limit a creation to one name only if it is an apply. A node with 1.2.0 brings its queue back, so haste would
+ * make the two write in turns without a pause. */
 static void write_claims(const struct findings *f)
 {
     const char *path = CLAIMS_COLLECTION "/" INGRESS_CLAIMS_NAME "?fieldManager=ingress";
@@ -124,9 +125,12 @@ static void write_claims(const struct findings *f)
     struct buf body = {0};
 
     json_print(f->claims_record, &body);
-    status_writer_add(
-        f->writer,
-        &(struct note){.id = body.data, .path = path, .body = buf_slice(&body), .patch = true, .type = type});
+    status_writer_add(f->writer, &(struct note){.id = body.data,
+                                                .path = path,
+                                                .body = buf_slice(&body),
+                                                .patch = true,
+                                                .type = type,
+                                                .is_urgent = !f->replaces_queue});
     buf_release(&body);
 }
 

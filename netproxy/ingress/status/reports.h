@@ -21,6 +21,7 @@ struct findings {
     const struct model *model;
     const struct gateways *gateways;
     const struct json *claims_record;            /* as in struct pass */
+    bool replaces_queue;                         /* likewise */
     const struct map *classes, *gateway_classes; /* name → struct object *; gateway_classes NULL: no CRDs */
 };
 

@@ -17,7 +17,7 @@ struct entry {
     char *path;
     struct buf body;
     enum kube_patch type;
-    bool patch, is_event, open, written;
+    bool patch, is_event, is_urgent, open, written;
     bool wanted; /* in the latest round */
     uint64_t due_ms;
     struct kube_call call;
@@ -96,7 +96,7 @@ static void tick(struct timer *timer)
         if (!e->written && !e->open && e->due_ms <= now_ms) {
             if (e->is_event && t->rank > 0)
                 e->written = true;
-            else if (t->open < OPEN_MAX)
+            else if (t->open < OPEN_MAX || e->is_urgent)
                 write_entry(t, e);
         }
         more |= !e->written || !e->wanted;
@@ -123,22 +123,24 @@ void status_writer_add(struct status_writer *t, const struct note *n)
             e->written = false;
         return;
     }
+    const uint64_t rank_rest_ms = n->is_urgent ? TICK_MS : RANK_REST_MS;
     e = NEW(struct entry);
     *e = (struct entry){.writer = t,
                         .path = mem_strdup(n->path),
                         .patch = n->patch,
                         .type = n->type,
                         .is_event = n->is_event,
+                        .is_urgent = n->is_urgent,
                         .wanted = true,
                         .due_ms = clock_monotonic_ms(&t->env->clock) +
-                                  (n->is_event ? EVENT_REST_MS : t->rank * (uint64_t)RANK_REST_MS)};
+                                  (n->is_event ? EVENT_REST_MS : t->rank * rank_rest_ms)};
     buf_append_slice(&e->body, n->body);
     map_put(&t->entries, slice_str(n->id), e);
 }
 
 void status_writer_end(struct status_writer *t)
 {
-    if (!t->close.begun && !timer_armed(&t->tick))
+    if (!t->close.begun)
         loop_timer_start(&t->env->loop, &t->tick, 0);
 }
 

@@ -15,6 +15,7 @@ struct note {
     bool patch;           /* otherwise the object is created */
     enum kube_patch type; /* the patch's type */
     bool is_event;        /* delayed, because a missing object may appear; only the first node writes it */
+    bool is_urgent;       /* requests wait for it, so it waits for no other write, and only briefly for other nodes */
 };
 
 struct status_writer *status_writer_new(struct env *env, struct kube_client *client);

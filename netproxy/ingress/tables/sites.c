@@ -53,15 +53,15 @@ static void add_route(struct sites *s, const struct route *r)
 static void add_owners(struct sites *s, bool is_passthrough)
 {
     struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&s->m->owners.by_pattern, &at)) != NULL;)
+    for (size_t at = 0; s->m->owners != NULL && (e = map_next(&s->m->owners->by_pattern, &at)) != NULL;)
         json_set_str(s->m->doc, site_of(s, 0, is_passthrough, map_key(e)), "owner",
-                     host_owner_text(map_key(e), e->value, &s->m->arena));
+                     host_owner_text(e->value, &s->m->arena));
 }
 
 static void add_tenants(struct sites *s)
 {
     struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&s->m->claims->by_pattern, &at)) != NULL;)
+    for (size_t at = 0; s->m->owners != NULL && (e = map_next(&s->m->owners->by_pattern, &at)) != NULL;)
         json_set_str(s->m->doc, site_of(s, 0, false, map_key(e)), "tenants",
                      host_owner_tenants(e->value, &s->m->arena));
 }
@@ -89,8 +89,7 @@ void sites_make(struct model *m, const struct gateways *g)
     }
     if (g->match_count > 0)
         add_owners(&s, false);
-    if (m->claims != NULL)
-        add_tenants(&s);
+    add_tenants(&s);
     if (gateways_pass_through(g, m))
         add_owners(&s, true);
     for (size_t at = 0; (e = map_next(&s.by_key, &at)) != NULL;)

@@ -61,7 +61,7 @@ jq 'del(.policiesCoverNode)' "$CLUSTER_DIR/cluster.json" >"$work/json" && mv "$w
     kubectl create ingress shop --class own --rule 'shop.test/=web:80' &&
     kubectl create ingress blog --class own --rule 'shop.test/blog=web:80' -n kube-public; } >/dev/null ||
     fail "the network's objects"
-is_refused "Ingress kube-public/blog: it would lose the host shop.test, .* default/shop"
+is_refused "Ingress kube-public/blog: after the upgrade, shop.test is not served: .* default/shop"
 expect "the upgrade" "NetworkPolicy default/deny: its pods would lose the cluster DNS" "$out"
 { kubectl annotate ingress shop keelson.io/share-hosts=kube-public &&
     kubectl patch networkpolicy deny --type merge \

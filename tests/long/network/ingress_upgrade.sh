@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The ingress controller takes over the HAProxy and the state of 1.2.0, and gives them back. No request fails
-# meanwhile, and a guarded path stays closed. Each controller also starts without HAProxy in the other's state
-# directory, as after a reboot. Needs root.
+# meanwhile, a guarded path stays closed, and a host keeps its owner. Each controller also starts without HAProxy in
+# the other's state directory, as after a reboot. Needs root.
 old=$(tests/released/build.sh) || exit # before the home becomes another
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/ingress.bash
@@ -12,6 +12,7 @@ status_of() { # host, path, options…
 statuses() {
     echo "$(status_of shop.test /) $(status_of shop.test /admin/) $(status_of shop.test /admin/ -u ann:secret)"
 }
+is_recorded() { kubectl -n kube-system get configmap keelson-ingress-hosts -o yaml | grep -q "serves $1"; }
 hosts=0
 take_over() { # directory of the program
     local haproxy=""
@@ -22,6 +23,7 @@ take_over() { # directory of the program
     until_output 60 "it serves a new host" '^200$' status_of "new-$hosts.test" /
     until_output 10 "it serves the others" '^200 401 200$' statuses
     [ "$1" = "$old" ] || expect "HAProxy's version" '^Version: [3-9]' "$(haproxy_ask "show info")"
+    until_true 30 "the record has that host" is_recorded "new-$hosts.test"
 }
 stop_controller() { kill "$controller" && wait "$controller"; }
 backends() { grep '^backend default_' "$state/haproxy.cfg" | sort; }
@@ -44,6 +46,8 @@ addressType: IPv4
 ports: [{port: 8080}]
 endpoints: [{addresses: [192.0.2.10]}]
 YAML
+kubectl annotate ingressclass keelson keelson.io/isolate-hosts=true >/dev/null && kubectl create namespace rival >/dev/null &&
+    kubectl -n rival create ingress older --rule='parked.test/*=none:80' >/dev/null || fail "the rival"
 kubectl create secret generic users --from-literal=auth="ann:$(openssl passwd -6 secret)" >/dev/null &&
     kubectl create ingress shop --rule='shop.test/*=web:80' >/dev/null &&
     kubectl create ingress admin --rule='shop.test/admin*=web:80' \
@@ -53,6 +57,10 @@ kubectl create secret generic users --from-literal=auth="ann:$(openssl passwd -6
 
 step "an upgrade, a rollback and a second upgrade under requests"
 take_over "$old"
+# Only the record tells that the older Ingress has named the host later. It has no Service, and would respond with 503.
+kubectl -n rival patch ingress older --type=json \
+    -p '[{"op": "replace", "path": "/spec/rules/0/host", "value": "shop.test"}]' >/dev/null || fail "the rival's edit"
+until_output 30 "its place in the queue" 'rival serves shop.test' kubectl -n kube-system get configmap -o yaml
 while [ ! -e "$work/stop" ] && [ "$SECONDS" -lt 900 ]; do statuses; done >"$work/statuses" &
 client=$!
 helpers+=("$client")

@@ -30,8 +30,9 @@ int review_cluster(const struct cluster *c, bool is_forced, struct err *reterr);
 int review_defaults(const struct cluster *c, struct api *api, struct buf *out, struct err *reterr);
 
 /* --- review_ingresses.c --- */
-/* Appends a line for each host that an Ingress loses when hosts are isolated. Both arguments are arrays. */
-void review_ingresses(const struct json *classes, const struct json *ingresses, struct buf *out);
+/* Appends a line for each host that an Ingress loses when hosts are isolated. `lists` has an array for each resource,
+ * such as "httproutes". `record` is the ConfigMap of the hosts' owners, or NULL. */
+void review_ingresses(const struct json *lists, const struct json *record, struct buf *out);
 
 /* --- review_egress.c --- */
 /* What pods reach on their own node. */

@@ -4,7 +4,9 @@
 
 #include <stdio.h>
 
+#include "common/kube/path.h"
 #include "common/mem.h"
+#include "netproxy/ingress/gateway/gateway.h"
 #include "tools/keelson/install/cluster_settings.h"
 #include "tools/keelson/settings/older_forms.h"
 #include "tools/keelson/state/files.h"
@@ -34,18 +36,67 @@ static int list(struct api *api, const char *path, struct json_doc *d, struct js
 
 /* --- shared hosts --- */
 
+static int list_into(struct api *api, const char *prefix, const char *resource, struct json_doc *d, struct json *lists,
+                     struct err *reterr)
+{
+    SCOPED_TEXT char *path = mem_printf("%s%s", prefix, resource);
+    struct json *items = NULL;
+    const int rv = list(api, path, d, &items, reterr);
+    json_set(d, lists, resource, items);
+    return rv;
+}
+
+/* `*ret` is NULL if there is no such object. */
+static int get_if_present(struct api *api, const char *path, struct json_doc *d, struct json **ret, struct err *reterr)
+{
+    const int status = api_request(api, "GET", path, NULL, d, ret, reterr);
+    if (status != 404)
+        return api_result(status, reterr);
+    *ret = NULL;
+    return 0;
+}
+
+static int list_gateway_kind(struct api *api, const char *resource, struct json_doc *d, struct json *lists,
+                             struct err *reterr)
+{
+    SCOPED_TEXT char *path =
+        mem_printf("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/%s." GATEWAY_GROUP, resource);
+    struct json *definition = NULL;
+    const int rv = get_if_present(api, path, d, &definition, reterr);
+    if (rv != 0 || gateway_served_version(definition).size == 0)
+        return rv;
+
+    SCOPED_TEXT char *prefix =
+        kube_path("/apis/" GATEWAY_GROUP "/%.*s/", SLICE_ARGS(gateway_served_version(definition)));
+    return list_into(api, prefix, resource, d, lists, reterr);
+}
+
+static int find_lost_hosts(struct api *api, struct buf *out, struct err *reterr)
+{
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    struct json *lists = json_new_object(d), *record = NULL;
+    int rv = list_into(api, NETWORKING, "ingresses", d, lists, reterr);
+    if (rv != 0 || json_size(json_get(lists, "ingresses")) == 0)
+        return rv;
+
+    rv = list_into(api, NETWORKING, "ingressclasses", d, lists, reterr);
+    for (size_t k = 0; rv == 0 && k < GATEWAY_KINDS; k++)
+        rv = list_gateway_kind(api, gateway_names[k].resource, d, lists, reterr);
+    if (rv == 0)
+        rv = list_into(api, "/api/v1/", "namespaces", d, lists, reterr);
+    if (rv == 0)
+        rv = get_if_present(api, CLAIMS_COLLECTION "/" INGRESS_CLAIMS_NAME, d, &record, reterr);
+    if (rv == 0)
+        review_ingresses(lists, record, out);
+    return rv;
+}
+
 /* Later releases isolate the hosts whatever the classes say, so there nothing is lost any more. */
 static int find_shared_hosts(struct api *api, struct buf *out, struct err *reterr)
 {
-    SCOPED_DOC struct json_doc *d = json_doc_new();
     SCOPED(buf_release) struct buf lines = {}, metrics = {};
-    struct json *classes = NULL, *ingresses = NULL;
     char release[64];
-    int rv = list(api, NETWORKING "ingressclasses", d, &classes, reterr);
-    if (rv == 0)
-        rv = list(api, NETWORKING "ingresses", d, &ingresses, reterr);
-    if (rv == 0)
-        review_ingresses(classes, ingresses, &lines);
+    int rv = find_lost_hosts(api, &lines, reterr);
     if (lines.size == 0)
         return rv;
 

@@ -1,41 +1,184 @@
-/* Whole passes of the ingress: a namespace keeps its host through mistakes, and through caches that lag. */
+/* Whole passes of the ingress: a host belongs to the namespace that first served it. The API is simulated: it stores
+ * the record if its version matches, and tells which namespaces are gone. */
 #include "tests/test.h"
 
 #include "common/encoding/yaml.h"
 #include "common/env/random.h"
-#include "netproxy/ingress/model/claim_order.h"
 #include "netproxy/ingress/pass.h"
 
-#define BOTH "owner serves a.b.test\\nstranger serves a.b.test\\n"
-#define INHERITED "owner inherits a.b.test x infra\\n"
-#define WILDCARD "owner inherits *.b.test x owner\\n"
-#define RULES "rules: [{host: a.b.test}]"
-#define ROUTE "hostnames: [a.b.test], parentRefs: [{name: x}]"
-#define LISTENER(fields) "spec: {gatewayClassName: x, listeners: [{name: l, " fields "}]}"
-#define PLAIN LISTENER("port: 80, protocol: HTTP")
-#define SHARED(from) LISTENER("port: 80, protocol: HTTP, hostname: '*.b.test', allowedRoutes: {namespaces: " from "}")
-#define ROUTE_TO(parent) "spec: {rules: [{}], hostnames: [a.b.test], parentRefs: [" parent "]}"
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
 
+#define RECORD_KEY SLICE(CLAIMS_NAMESPACE "/" INGRESS_CLAIMS_NAME)
+#define HOST "a.b.test"
+#define PASSES_MAX 6 /* a new wildcard can welcome an object that the same pass has refused */
+
+static const char *const namespaces[] = {"owner", "stranger", "third", "infra"};
 static struct pass p;
+static unsigned versions; /* also the objects' ages and UIDs */
 
-static void add_text(enum input_kind kind, const char *yaml)
+/* --- the cluster --- */
+
+static void put_json(enum input_kind kind, struct slice json)
 {
-    struct buf json = {0};
     struct object *o = NULL;
-
-    assert_ok(yaml_to_json(slice_str(yaml), &json, NULL));
-    assert_ok(object_new(buf_slice(&json), &o, NULL));
-    object_unref(map_remove(&p.snapshot.objects[kind], slice_str(o->key)));
-    map_put(&p.snapshot.objects[kind], slice_str(o->key), o);
-    buf_release(&json);
+    assert_ok(object_new(json, &o, NULL));
+    object_unref(map_put(&p.snapshot.objects[kind], slice_str(o->key), o));
 }
 
-#define ADD(kind, namespace, rest)                                                                                     \
-    add_text(kind, "{metadata: {name: x, namespace: " namespace ", uid: u, resourceVersion: '7'}, " rest "}")
-#define RECORD(lines, seen)                                                                                            \
-    add_text(INPUT_CLAIMS,                                                                                             \
-             "{metadata: {name: " INGRESS_CLAIMS_NAME ", namespace: kube-system, resourceVersion: '20'},"              \
-             "data: {claims: \"" lines "\", seen: '" seen "'}}")
+/* The pass borrows from the objects, so each change begins with this. */
+static void renew_pass(void)
+{
+    const struct pass next = {.config = p.config,
+                              .doc = json_doc_new(),
+                              .snapshot = p.snapshot,
+                              .memory = p.memory,
+                              .lacks_gateways = p.lacks_gateways};
+
+    p.snapshot = (struct snapshot){};
+    p.memory = (struct record_memory){};
+    pass_release(&p);
+    p = next;
+}
+
+PRINTF_ARGS(5, 6)
+static void put(enum input_kind kind, const char *namespace, const char *name, const char *shares, const char *rest,
+                ...)
+{
+    SCOPED(buf_release) struct buf json = {};
+    char fields[1024];
+    va_list arguments;
+    va_start(arguments, rest);
+    (void)vsnprintf(fields, sizeof fields, rest, arguments);
+    va_end(arguments);
+
+    versions++;
+    SCOPED_TEXT char *yaml =
+        mem_printf("{metadata: {namespace: '%s', name: '%s', uid: u%u, resourceVersion: '%u', creationTimestamp:"
+                   " '%u-01-01T00:00:00Z', annotations: {" OWNER_SHARES_ANNOTATION ": '%s'}}, %s}",
+                   namespace, name, versions, versions, 2000 + versions, shares, fields);
+    renew_pass();
+    assert_ok(yaml_to_json(slice_str(yaml), &json, NULL));
+    put_json(kind, buf_slice(&json));
+}
+
+static void discard(enum input_kind kind, const char *namespace, const char *name)
+{
+    SCOPED_TEXT char *key = mem_printf("%s%s%s", namespace, namespace[0] == '\0' ? "" : "/", name);
+    renew_pass();
+    object_unref(map_remove(&p.snapshot.objects[kind], slice_str(key)));
+}
+
+/* Each object is named after its host. */
+static void put_ingress(const char *namespace, const char *host, const char *shares)
+{
+    put(INPUT_INGRESSES, namespace, host, shares,
+        "spec: {ingressClassName: x, rules: [{host: '%s', http: {paths: [{path: /%s, pathType: Prefix}]}}]}", host,
+        namespace);
+}
+
+static void put_route(const char *namespace, const char *host, const char *gateway)
+{
+    put(INPUT_HTTP_ROUTES, namespace, host, "",
+        "spec: {rules: [{}], hostnames: ['%s'], parentRefs: [{namespace: %s, name: g}]}", host, gateway);
+}
+
+static void put_gateway(const char *namespace, const char *host)
+{
+    put(INPUT_GATEWAYS, namespace, "g", "",
+        "spec: {gatewayClassName: x, listeners: [{name: l, port: 80, protocol: HTTP, %s: '%s',"
+        " allowedRoutes: {namespaces: {from: All}}}]}",
+        host[0] == '\0' ? "other" : "hostname", host);
+}
+
+static void put_namespace(const char *name) { put(INPUT_NAMESPACES, "", name, "", "spec: {}"); }
+
+static void put_queue(const char *lines)
+{
+    put(INPUT_CLAIMS, CLAIMS_NAMESPACE, INGRESS_CLAIMS_NAME, "", "data: {claims: \"%s\", seen: '1 0 0 0 0'}", lines);
+}
+
+static struct json *stored_record(void)
+{
+    const struct object *o = map_get(&p.snapshot.objects[INPUT_CLAIMS], RECORD_KEY);
+    return o == NULL ? NULL : object_tree(o, p.doc);
+}
+
+static struct slice stored_text(const char *key)
+{
+    return json_string(json_get(json_get(stored_record(), "data"), key));
+}
+
+static void store(struct json *record)
+{
+    SCOPED(buf_release) struct buf text = {};
+    SCOPED_TEXT char *version = mem_printf("%u", ++versions);
+    const bool has_data = json_get(record, "data") != NULL;
+
+    json_set_str(p.doc, json_get(record, "metadata"), "namespace", CLAIMS_NAMESPACE);
+    json_set_str(p.doc, json_get(record, "metadata"), "resourceVersion", version);
+    json_print(record, &text);
+    renew_pass();
+    put_json(INPUT_CLAIMS, buf_slice(&text));
+    if (has_data) {
+        object_unref(p.memory.last);
+        p.memory.last = object_ref(map_get(&p.snapshot.objects[INPUT_CLAIMS], RECORD_KEY));
+    }
+}
+
+static void edit_claims(const char *text)
+{
+    struct json *record = stored_record();
+    json_set_str(p.doc, json_get(record, "data"), CLAIMS_KEY, text);
+    store(record);
+}
+
+/* A write without the stored version could undo that of another node. */
+static void write_record(void)
+{
+    struct json *record = stored_record(), *patch = json_copy(p.doc, p.claims_record);
+    if (record == NULL) {
+        assert_null(json_get(patch, "data"));
+        store(patch);
+        return;
+    }
+
+    assert_true(json_equal(json_at(patch, "metadata.resourceVersion"), json_at(record, "metadata.resourceVersion")));
+    struct json *data = json_ensure_object(p.doc, record, "data");
+    for (struct json_iterator i = json_iterate(json_get(patch, "data")); json_next(&i);)
+        if (json_type(i.value) == JSON_NULL)
+            (void)json_remove_slice(data, i.key); /* it may be absent */
+        else
+            json_set_slice(p.doc, data, i.key, json_copy(p.doc, i.value));
+    store(record);
+}
+
+static void run(void)
+{
+    renew_pass();
+    pass_run(&p);
+}
+
+/* Runs passes, and stores their records, until one changes nothing. */
+static void settle(void)
+{
+    for (int passes = 0; passes < PASSES_MAX; passes++) {
+        run();
+        if (p.claims_record == NULL)
+            return;
+        write_record();
+    }
+    fail_msg("the record keeps changing");
+}
+
+static void confirm_absences(void)
+{
+    struct map_entry *e;
+    run();
+    for (size_t at = 0; (e = map_next(&p.missing_namespaces, &at)) != NULL;)
+        map_put(&p.memory.gone, map_key(e), &p);
+}
 
 static int begin(UNUSED void **state)
 {
@@ -52,14 +195,12 @@ static int begin(UNUSED void **state)
         .metrics = "",
         .secret = "0123456789abcdef0123456789abcdeffedcba9876543210fedcba9876543210"};
 
-    p = (struct pass){.config = &options, .doc = json_doc_new()};
-    for (size_t k = 0; k < INPUT_KINDS; k++)
-        p.versions[k] = 10;
-
-    add_text(INPUT_INGRESS_CLASSES, "{metadata: {name: x}, spec: {controller: " INGRESS_CONTROLLER "}}");
-    add_text(INPUT_GATEWAY_CLASSES, "{metadata: {name: x}, spec: {controllerName: " INGRESS_CONTROLLER "}}");
-    ADD(INPUT_INGRESSES, "stranger", "spec: {ingressClassName: x, " RULES "}");
-    RECORD(BOTH, "10 0 0 0 0");
+    p = (struct pass){.config = &options};
+    versions = 0;
+    put(INPUT_INGRESS_CLASSES, "", "x", "", "spec: {controller: " INGRESS_CONTROLLER "}");
+    put(INPUT_GATEWAY_CLASSES, "", "x", "", "spec: {controllerName: " INGRESS_CONTROLLER "}");
+    for (size_t i = 0; i < ARRAY_LEN(namespaces); i++)
+        put_namespace(namespaces[i]);
     return 0;
 }
 
@@ -69,520 +210,464 @@ static int end(UNUSED void **state)
     return 0;
 }
 
-static void expect_same_record(void)
+/* --- results --- */
+
+static bool serves_ingress(const char *namespace, const char *host)
 {
-    pass_run(&p);
-    assert_null(p.claims_record);
+    for (const struct route *r = p.model.routes; r < p.model.routes + p.model.route_count; r++)
+        if (slice_is(json_string_at(r->ingress, "metadata.namespace"), namespace) &&
+            strcmp(r->host, host + (host[0] == '*')) == 0)
+            return true;
+    return false;
 }
 
-static void expect_owner(const char *namespace)
+static bool serves_route(const char *namespace, const char *host)
 {
-    const struct host_owner *owner = host_owners_find(&p.model.owners, SLICE("a.b.test"));
-    assert_non_null(owner);
-    assert_slice_equal(json_string_at(owner->object, "metadata.namespace"), namespace);
+    for (const struct gateway_match *m = p.gateways.matches; m < p.gateways.matches + p.gateways.match_count; m++)
+        if (slice_is(json_string_at(m->rule, "namespace"), namespace) && slice_is(m->host, host))
+            return true;
+    return false;
 }
 
-static void a_deleted_object_loses_its_line(UNUSED void **state)
+static const char *owner_of(const char *host)
 {
-    pass_run(&p);
-    assert_slice_equal(json_string_at(p.claims_record, "data.claims"), "stranger serves a.b.test\n");
-    assert_slice_equal(json_string_at(p.claims_record, "data.seen"), "7 0 0 0 0");
+    const struct host_owner *owner = host_owners_find(p.model.owners, slice_str(host));
+    return owner == NULL ? "" : owner->tenant->name.data;
 }
 
-static void a_lagging_cache_removes_no_line(UNUSED void **state)
+static void assert_problem(const char *reason, const char *text)
 {
-    p.versions[INPUT_INGRESSES] = 9;
-    expect_same_record();
-    expect_owner("owner");
-}
-
-static void an_unlisted_kind_removes_no_line(UNUSED void **state)
-{
-    p.versions[INPUT_HTTP_ROUTES] = 0;
-    expect_same_record();
-    expect_owner("owner");
-}
-
-static void an_unseen_record_is_not_overwritten(UNUSED void **state)
-{
-    MAP_RELEASE_WITH(&p.snapshot.objects[INPUT_CLAIMS], object_unref);
-    pass_run(&p);
-    assert_non_null(p.claims_record);
-    assert_null(json_get(p.claims_record, "data"));
-}
-
-static void a_newer_record_is_not_overwritten(UNUSED void **state)
-{
-    pass_run(&p);
-    assert_slice_equal(json_string_at(p.claims_record, "metadata.resourceVersion"), "20");
-}
-
-static void a_deleted_class_keeps_the_host(UNUSED void **state)
-{
-    ADD(INPUT_INGRESSES, "owner", "spec: {ingressClassName: nginx, " RULES "}");
-    expect_same_record();
-    expect_owner("owner");
-}
-
-static void a_missing_certificate_keeps_the_host(UNUSED void **state)
-{
-    ADD(INPUT_GATEWAYS, "owner", LISTENER("port: 443, protocol: HTTPS, tls: {certificateRefs: [{name: gone}]}"));
-    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], " ROUTE "}");
-    expect_same_record();
-    expect_owner("owner");
-}
-
-static void a_rejected_route_keeps_the_host(UNUSED void **state)
-{
-    ADD(INPUT_GATEWAYS, "owner", PLAIN);
-    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{unknown: 1}], " ROUTE "}");
-    expect_same_record();
-    expect_owner("owner");
-}
-
-static void a_detached_route_keeps_its_line_and_gets_none(UNUSED void **state)
-{
-    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], " ROUTE "}");
-    ADD(INPUT_HTTP_ROUTES, "third", "spec: {rules: [{}], " ROUTE "}");
-    expect_same_record();
-    expect_owner("owner");
-}
-
-static void an_early_wildcard_cannot_grow(UNUSED void **state)
-{
-    RECORD("third serves *.test\\n" BOTH, "");
-    ADD(INPUT_INGRESSES, "owner", "spec: {ingressClassName: x, " RULES "}");
-    ADD(INPUT_GATEWAYS, "third", PLAIN);
-    ADD(INPUT_HTTP_ROUTES, "third", "spec: {rules: [{}], hostnames: ['*.test'], parentRefs: [{name: x}]}");
-    pass_run(&p);
-    expect_owner("owner");
-}
-
-static void an_unlisted_wildcard_keeps_its_hosts(UNUSED void **state)
-{
-    RECORD("junk\\nthird serves\\nthird serves *.test\\nowner routes *.test\\nstranger serves a.b.test\\n", "");
-    p.versions[INPUT_HTTP_ROUTES] = 0;
-    expect_same_record();
-    expect_owner("owner");
-}
-
-static void a_detached_route_still_shares_its_host(UNUSED void **state)
-{
-    RECORD("infra listens *.b.test\\n" BOTH "third serves a.b.test\\n", "");
-    ADD(INPUT_GATEWAYS, "infra", SHARED("{from: All}"));
-    ADD(INPUT_HTTP_ROUTES, "owner", ROUTE_TO("{name: typo, namespace: infra}"));
-    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{name: x, namespace: infra}"));
-    expect_same_record();
-    expect_owner("owner");
-    assert_int_equal(p.gateways.match_count, 1);
-}
-
-static void add_inheriting_route(const char *spec)
-{
-    char *route = mem_printf("{metadata: {name: x, namespace: owner}, spec: {rules: [{}], %s}}", spec);
-
-    RECORD("infra listens a.b.test\\n" BOTH, "");
-    ADD(INPUT_GATEWAYS, "infra",
-        LISTENER("port: 80, protocol: HTTP, hostname: a.b.test}, {name: other, port: 80, protocol: HTTP"));
-    add_text(INPUT_HTTP_ROUTES, route);
-    mem_free(route);
-}
-
-static void a_detached_route_keeps_its_listeners_host(void **state)
-{
-    static const char *const specs[] = {
-        "parentRefs: [{namespace: infra, name: x}]", /* which does not allow it */
-        "parentRefs: [{namespace: infra, name: x, sectionName: typo}]",
-        "parentRefs: [{namespace: infra, name: x, port: 81}]",
-        "parentRefs: [{name: first}, {namespace: infra, name: typo}]",
-        "parentRefs: [{namespace: infra, name: typo}], hostnames: ['*.test']",
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
-        begin(state);
-        add_inheriting_route(specs[i]);
-        expect_same_record();
-        expect_owner("owner");
-        end(state);
-    }
-}
-
-static void a_route_that_moves_releases_its_listeners_host(void **state)
-{
-    static const char *const specs[] = {
-        "parentRefs: [{namespace: infra, name: x, sectionName: other}]",
-        "parentRefs: [{namespace: infra, name: x}], hostnames: [c.test]",
-        "parentRefs: [{namespace: elsewhere, name: x}], hostnames: [c.test]",
-        "parentRefs: [{group: '', kind: Service, name: x}]",
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
-        begin(state);
-        add_inheriting_route(specs[i]);
-        RECORD("infra listens a.b.test\\n" BOTH INHERITED, "");
-        pass_run(&p);
-        expect_owner("stranger");
-        end(state);
-    }
-}
-
-#define THIRD "third serves a.b.test\\n"
-#define RIVAL "third listens a.b.test\\n"
-#define OPEN_LISTENER LISTENER("port: 80, protocol: HTTP, hostname: a.b.test, allowedRoutes: {namespaces: {from: All}}")
-#define INHERITS_FROM(parent) "spec: {rules: [{}], parentRefs: [" parent "]}"
-
-static void an_inherited_host_is_recorded(UNUSED void **state)
-{
-    RECORD("infra listens a.b.test\\n" BOTH INHERITED, "");
-    ADD(INPUT_GATEWAYS, "infra", OPEN_LISTENER);
-    ADD(INPUT_HTTP_ROUTES, "owner", INHERITS_FROM("{namespace: infra, name: x}"));
-    expect_same_record();
-}
-
-static void an_orphan_keeps_its_host_from_a_rival_listener(UNUSED void **state)
-{
-    RECORD("infra listens a.b.test\\n" RIVAL BOTH THIRD INHERITED, "");
-    ADD(INPUT_GATEWAYS, "infra", PLAIN);
-    ADD(INPUT_HTTP_ROUTES, "owner", INHERITS_FROM("{namespace: infra, name: x, sectionName: deleted}"));
-    ADD(INPUT_GATEWAYS, "third", OPEN_LISTENER);
-    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{name: x}"));
-    pass_run(&p);
-    expect_owner("owner");
-    assert_int_equal(p.gateways.match_count, 0);
-
-    const char *record = json_string_at(p.claims_record, "data.claims").data;
-    assert_non_null(strstr(record, "owner inherits"));
-    assert_null(strstr(record, "infra listens"));
-}
-
-static void an_orphan_still_shares_its_host_with_its_gateway(UNUSED void **state)
-{
-    RECORD(BOTH "infra listens a.b.test\\n" RIVAL THIRD INHERITED, "");
-    ADD(INPUT_GATEWAYS, "infra", OPEN_LISTENER);
-    ADD(INPUT_GATEWAYS, "third", OPEN_LISTENER);
-    ADD(INPUT_HTTP_ROUTES, "owner", INHERITS_FROM("{namespace: typo, name: x}"));
-    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{namespace: infra, name: x}"));
-    expect_same_record();
-    expect_owner("owner");
-    assert_int_equal(p.gateways.match_count, 1);
-}
-
-static void an_orphan_keeps_its_line_beside_an_ingress(UNUSED void **state)
-{
-    RECORD(BOTH INHERITED, "");
-    ADD(INPUT_INGRESSES, "owner", "spec: {ingressClassName: x, " RULES "}");
-    ADD(INPUT_HTTP_ROUTES, "owner", INHERITS_FROM("{namespace: infra, name: deleted}"));
-    expect_same_record();
-}
-
-static void a_detached_route_stays_recorded_as_inheriting(UNUSED void **state)
-{
-    add_inheriting_route("parentRefs: [{namespace: infra, name: x}]");
-    RECORD("infra listens a.b.test\\n" BOTH INHERITED, "");
-    expect_same_record();
-}
-
-static void an_orphan_prefers_a_gateway_that_exists(UNUSED void **state)
-{
-    RECORD("infra listens a.b.test\\n" BOTH THIRD "owner inherits a.b.test x gone\\n" INHERITED, "");
-    ADD(INPUT_GATEWAYS, "infra", OPEN_LISTENER);
-    ADD(INPUT_HTTP_ROUTES, "owner", INHERITS_FROM("{namespace: infra, name: typo}, {namespace: gone, name: x}"));
-    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{namespace: infra, name: x}"));
-    expect_same_record();
-    assert_int_equal(p.gateways.match_count, 1);
-}
-
-static void an_orphan_gets_no_host_of_another_route(UNUSED void **state)
-{
-    RECORD(BOTH RIVAL "owner inherits a.b.test deleted infra\\nowner inherits a.b.test x\\nowner inherits\\n", "");
-    ADD(INPUT_GATEWAYS, "third", OPEN_LISTENER);
-    ADD(INPUT_HTTP_ROUTES, "owner", INHERITS_FROM("{name: missing}"));
-    pass_run(&p);
-    expect_owner("stranger");
-}
-
-static void naming_a_gateway_gives_none_of_its_hosts(UNUSED void **state)
-{
-    RECORD(
-        "owner listens *.b.test\\nowner routes *.b.test\\nthird serves a.b.test\\nstranger serves a.b.test\\n" WILDCARD,
-        "");
-    ADD(INPUT_GATEWAYS, "owner", SHARED("{from: Same}"));
-    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{name: x}]}");
-    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{name: x, namespace: owner}"));
-    expect_same_record();
-    expect_owner("owner");
-}
-
-static void a_rejected_route_holds_no_host_of_a_foreign_gateway(UNUSED void **state)
-{
-    RECORD(
-        "owner listens *.b.test\\nowner routes *.b.test\\nthird serves a.b.test\\nstranger serves a.b.test\\n" WILDCARD,
-        "");
-    ADD(INPUT_GATEWAYS, "owner", SHARED("{from: Same}"));
-    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{name: x}]}");
-    ADD(INPUT_HTTP_ROUTES, "third",
-        "spec: {rules: [{unknown: 1}], hostnames: [a.b.test], parentRefs: [{name: x, namespace: owner}]}");
-    expect_same_record();
-    expect_owner("owner");
-}
-
-static void a_route_that_yields_to_a_listener_has_no_line(UNUSED void **state)
-{
-    RECORD("owner listens *.b.test\\nthird serves a.b.test\\n" BOTH, "");
-    ADD(INPUT_GATEWAYS, "owner", SHARED("{from: Same}"));
-    ADD(INPUT_GATEWAYS, "third", PLAIN);
-    ADD(INPUT_HTTP_ROUTES, "owner", ROUTE_TO("{name: x}"));
-    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{name: x}"));
-    pass_run(&p);
-    expect_owner("owner");
-    assert_slice_equal(json_string_at(p.claims_record, "data.claims"),
-                       "owner listens *.b.test\nowner serves a.b.test\nstranger serves a.b.test\n");
-}
-
-static void a_refusal_on_one_node_removes_no_line(UNUSED void **state)
-{
-    static char reason[] = "HAProxy refuses it";
-
-    RECORD("owner listens *.b.test\\nowner routes *.b.test\\nstranger serves a.b.test\\n" WILDCARD, "");
-    ADD(INPUT_GATEWAYS, "owner", SHARED("{from: Same}"));
-    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{name: x}]}");
-    map_put(&p.excluded, SLICE("u"), reason);
-    expect_same_record();
-    expect_owner("owner");
-}
-
-static void a_further_gateway_of_the_owner_ends_no_sharing(UNUSED void **state)
-{
-    RECORD("infra listens a.b.test\\nowner serves a.b.test\\n" THIRD "owner listens a.b.test\\n", "");
-    ADD(INPUT_GATEWAYS, "infra", OPEN_LISTENER);
-    ADD(INPUT_GATEWAYS, "owner", OPEN_LISTENER);
-    ADD(INPUT_HTTP_ROUTES, "owner", ROUTE_TO("{name: x}, {name: x, namespace: infra}"));
-    pass_run(&p);
-
-    const struct host_owner *owner = host_owners_find(&p.model.owners, SLICE("a.b.test"));
-    assert_slice_equal(json_string_at(owner->gateway, "metadata.namespace"), "infra");
-}
-
-static void a_wildcard_route_takes_no_neighbour_to_its_own_gateway(UNUSED void **state)
-{
-    RECORD("infra listens *.b.test\\nthird routes *.b.test\\nowner serves a.b.test\\nthird listens *.b.test\\n", "");
-    ADD(INPUT_GATEWAYS, "infra", SHARED("{from: All}"));
-    ADD(INPUT_GATEWAYS, "third", SHARED("{from: Same}"));
-    ADD(INPUT_HTTP_ROUTES, "owner", ROUTE_TO("{name: x, namespace: infra}"));
-    ADD(INPUT_HTTP_ROUTES, "third", "spec: {rules: [{}], parentRefs: [{name: x}]}");
-    pass_run(&p);
-    expect_owner("owner");
-}
-
-/* --- histories --- */
-
-#define LINES_MAX 128
-
-static void renew_pass(void)
-{
-    struct pass next = {.config = p.config, .doc = json_doc_new(), .snapshot = p.snapshot};
-
-    memcpy(next.versions, p.versions, sizeof next.versions);
-    memset(&p.snapshot, 0, sizeof p.snapshot);
-    pass_release(&p);
-    p = next;
-}
-
-static void store_record(const struct slice *lines, size_t count)
-{
-    struct buf text = {0};
-
-    buf_append_str(&text, "{metadata: {name: " INGRESS_CLAIMS_NAME ", namespace: kube-system}, data: {claims: \"");
-    for (size_t i = 0; i < count; i++)
-        buf_printf(&text, "%.*s\\n", SLICE_ARGS(lines[i]));
-    buf_append_str(&text, "\"}}");
-
-    renew_pass();
-    add_text(INPUT_CLAIMS, text.data);
-    buf_release(&text);
-}
-
-static size_t split_record(struct slice record, struct slice ret[LINES_MAX])
-{
-    size_t count = 0;
-    while (record.size > 0) {
-        assert_true(count < LINES_MAX);
-        ret[count++] = slice_cut(&record, '\n');
-    }
-    return count;
-}
-
-/* Runs passes, and stores their records, until one changes nothing. */
-static void settle(void)
-{
-    for (int passes = 0; passes < 4; passes++) {
-        struct slice lines[LINES_MAX];
-
-        renew_pass();
-        pass_run(&p);
-        if (p.claims_record == NULL)
+    for (size_t i = 0; i < p.model.problem_count; i++)
+        if (strcmp(p.model.problems[i].reason, reason) == 0 && strstr(p.model.problems[i].message, text) != NULL)
             return;
-        store_record(lines, split_record(json_string_at(p.claims_record, "data.claims"), lines));
-    }
-    fail_msg("the record keeps changing");
+    fail_msg("no Event %s has \"%s\"", reason, text);
 }
 
-static int begin_empty(void **state)
+/* --- cases --- */
+
+/* "stranger" waits for the host of "owner", whose Ingress is gone. */
+static int begin_with_a_rival(void **state)
 {
     begin(state);
-    MAP_RELEASE_WITH(&p.snapshot.objects[INPUT_INGRESSES], object_unref);
+    put_ingress("owner", HOST, "");
+    settle();
+    put_ingress("stranger", HOST, "");
+    discard(INPUT_INGRESSES, "owner", HOST);
     settle();
     return 0;
 }
 
-enum { EXACT, NARROW, WIDE, NONE };
-static const char *const hostnames[] = {[EXACT] = "a.b.test", [NARROW] = "*.b.test", [WIDE] = "*.test", [NONE] = ""};
-
-/* A route names all Gateways of a namespace: those of "infra" for "owner", or else its own. */
-static void print_spec(enum input_kind kind, const char *namespace, size_t host, struct buf *out)
+static void a_reinstalled_ingress_keeps_its_host(UNUSED void **state)
 {
-    if (kind == INPUT_INGRESSES) {
-        buf_printf(out, "ingressClassName: x, rules: [{host: '%s'}]", hostnames[host]);
-    } else if (kind == INPUT_GATEWAYS) {
-        buf_printf(out,
-                   "gatewayClassName: x, listeners: [{name: l, port: 80, protocol: HTTP, hostname: '%s',"
-                   "allowedRoutes: {namespaces: {from: All}}}]",
-                   hostnames[host]);
-    } else {
-        buf_printf(out, host == NONE ? "rules: [{}]%s" : "rules: [{}], hostnames: ['%s']", hostnames[host]);
-        buf_append_str(out, ", parentRefs: [");
-        for (size_t i = 0; i < ARRAY_LEN(hostnames); i++)
-            buf_printf(out, "{namespace: %s, name: gateways%zu},",
-                       strcmp(namespace, "owner") == 0 ? "infra" : namespace, i);
-        buf_append_str(out, "]");
-    }
+    assert_false(serves_ingress("stranger", HOST));
+    assert_problem("Taken", "belongs to the namespace owner, by the line \"owner serves " HOST "\"");
+
+    put_ingress("owner", HOST, "");
+    run();
+    assert_true(serves_ingress("owner", HOST));
+    assert_false(serves_ingress("stranger", HOST));
 }
 
-static const char *name_of(enum input_kind kind)
+static void only_the_api_tells_that_a_namespace_is_gone(UNUSED void **state)
 {
-    static const char *const names[INPUT_KINDS] = {
-        [INPUT_INGRESSES] = "ingresses", [INPUT_GATEWAYS] = "gateways", [INPUT_HTTP_ROUTES] = "routes"};
-    return names[kind];
+    discard(INPUT_NAMESPACES, "", "owner");
+    settle();
+    assert_slice_equal(stored_text("claims"), "owner serves " HOST "\n");
+    assert_slice_equal(stored_text("namespaces"), "owner u3\n");
+
+    confirm_absences();
+    settle();
+    assert_true(serves_ingress("stranger", HOST));
+    assert_slice_equal(stored_text("namespaces"), "stranger u4\n");
 }
 
-/* Creates the object, or deletes it if it exists. */
-static void toggle(enum input_kind kind, const char *namespace, size_t host)
+static void a_namespace_of_the_same_name_is_another(UNUSED void **state)
 {
-    char *key = mem_printf("%s/%s%zu", namespace, name_of(kind), host);
-    struct buf text = {0};
+    put_namespace("owner");
+    put_ingress("owner", HOST, "*");
+    settle();
+    assert_int_equal(p.model.route_count, 0);
 
-    renew_pass();
-    struct object *old = map_remove(&p.snapshot.objects[kind], slice_str(key));
-    buf_printf(&text, "{metadata: {namespace: %s, name: %s%zu}, spec: {", namespace, name_of(kind), host);
-    print_spec(kind, namespace, host, &text);
-    buf_append_str(&text, "}}");
-    if (old == NULL)
-        add_text(kind, text.data);
+    confirm_absences();
+    settle();
+    assert_string_equal(owner_of(HOST), "stranger");
+    assert_false(serves_ingress("owner", HOST));
+}
+
+static void an_administrator_gives_a_host_away(UNUSED void **state)
+{
+    edit_claims("# a note\r\n\n  third \t serves  " HOST " \r\nowner serves " HOST);
+    settle();
+    assert_slice_equal(stored_text("claims"), "third serves " HOST "\n");
+    assert_slice_equal(stored_text("namespaces"), "third u5\n");
+
+    edit_claims("");
+    settle();
+    assert_true(serves_ingress("stranger", HOST));
+}
+
+static void a_deleted_record_is_written_again(UNUSED void **state)
+{
+    discard(INPUT_CLAIMS, CLAIMS_NAMESPACE, INGRESS_CLAIMS_NAME);
+    run();
+    assert_string_equal(owner_of(HOST), "owner");
+
+    settle();
+    assert_slice_equal(stored_text("claims"), "owner serves " HOST "\n");
+}
+
+static void a_host_is_not_served_before_its_line(UNUSED void **state)
+{
+    put_gateway("infra", "*.test");
+    put_ingress("third", "new.test", "");
+    put_route("third", "route.test", "infra");
+    run();
+    assert_int_equal(p.model.route_count + p.gateways.match_count, 0);
+    assert_problem("NotRecorded", "new.test is not served: its line in the ConfigMap");
+
+    settle();
+    assert_true(serves_ingress("third", "new.test") && serves_route("third", "route.test"));
+}
+
+static void one_namespace_cannot_fill_the_record(UNUSED void **state)
+{
+    SCOPED(buf_release) struct buf json = {};
+    buf_append_str(&json, "{\"metadata\":{\"namespace\":\"third\",\"name\":\"x\"},\"spec\":{\"ingressClassName\":\"x\","
+                          "\"rules\":[{}");
+    for (int i = 0; i < 5000; i++)
+        buf_printf(&json, ",{\"host\":\"%0200d.test\"}", i);
+    buf_append_str(&json, "]}}");
+    put_json(INPUT_INGRESSES, buf_slice(&json));
+    settle();
+    assert_in_range(stored_text("claims").size, OWNERS_BYTES_MAX / 2 - 1000, OWNERS_BYTES_MAX / 2 + 100);
+    assert_problem("NotRecorded", "this namespace has used its share");
+
+    put_ingress("stranger", "small.test", "");
+    settle();
+    assert_true(serves_ingress("stranger", "small.test"));
+}
+
+static void neighbours_outlast_the_first_route(UNUSED void **state)
+{
+    put_gateway("infra", HOST);
+    put_route("owner", HOST, "infra");
+    put_route("third", HOST, "infra");
+    put_gateway("stranger", HOST);
+    put_route("stranger", HOST, "stranger");
     settle();
 
-    object_unref(old);
-    buf_release(&text);
-    mem_free(key);
+    discard(INPUT_HTTP_ROUTES, "owner", HOST);
+    discard(INPUT_GATEWAYS, "infra", "g");
+    settle();
+    assert_int_equal(p.gateways.match_count, 0);
+
+    put_gateway("infra", HOST);
+    settle();
+    assert_true(serves_route("third", HOST));
+    assert_false(serves_route("stranger", HOST));
 }
 
-static void a_listener_that_is_created_again_keeps_its_route(void **state)
+static void a_route_takes_no_listeners_host_to_its_own_gateway(UNUSED void **state)
 {
-    static const size_t cases[][3] = {
-        /* the listener, its rival, and the route */
-        {EXACT, EXACT, EXACT}, {EXACT, EXACT, NONE},   {EXACT, NARROW, EXACT},
-        {WIDE, EXACT, EXACT},  {NARROW, NARROW, NONE}, {NARROW, WIDE, NARROW},
-    };
+    put_gateway("infra", "*.b.test");
+    put_route("third", "*.b.test", "infra");
+    settle();
 
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        begin_empty(state);
-        toggle(INPUT_GATEWAYS, "infra", cases[i][0]);
-        toggle(INPUT_GATEWAYS, "third", cases[i][1]);
-        toggle(INPUT_HTTP_ROUTES, "owner", cases[i][2]);
-        toggle(INPUT_HTTP_ROUTES, "third", NONE);
-        expect_owner("owner");
+    put_gateway("third", "*.b.test");
+    put_route("third", "*.b.test", "third");
+    put_route("owner", HOST, "infra");
+    settle();
+    assert_true(serves_route("owner", HOST));
+}
 
-        toggle(INPUT_GATEWAYS, "infra", cases[i][0]);
-        expect_owner("owner");
-        toggle(INPUT_GATEWAYS, "infra", cases[i][0]);
-        expect_owner("owner");
-        end(state);
+static void a_listener_keeps_only_foreign_routes_away(UNUSED void **state)
+{
+    put_gateway("infra", "*.b.test");
+    put_gateway("stranger", "");
+    put_route("stranger", HOST, "stranger");
+    put_ingress("owner", HOST, "");
+    settle();
+    assert_true(serves_ingress("owner", HOST));
+    assert_false(serves_route("stranger", HOST));
+}
+
+static void a_listener_opens_no_host_of_a_wildcard(UNUSED void **state)
+{
+    put_ingress("owner", "*.b.test", "");
+    put_gateway("owner", HOST);
+    put_ingress("stranger", HOST, "");
+    settle();
+    assert_string_equal(owner_of(HOST), "owner");
+    assert_problem("Taken", "belongs to the Ingress owner/");
+}
+
+/* The younger Ingress is first in the queue. Only "third" has the wildcard's consent. */
+static void a_queue_becomes_its_owners(UNUSED void **state)
+{
+    put_ingress("stranger", HOST, "");
+    put_ingress("owner", HOST, "");
+    put_ingress("stranger", "x.c.test", "");
+    put_ingress("third", "y.c.test", "");
+    put_ingress("owner", "*.c.test", "third");
+    put_queue("owner serves " HOST "\\nstranger serves " HOST "\\nowner serves *.c.test\\nstranger serves x.c.test\\n"
+              "third serves y.c.test\\nthird secures *.d.test\\nthird serves detached.test\\n");
+    run();
+    assert_true(serves_ingress("owner", HOST) && serves_ingress("third", "y.c.test"));
+
+    settle();
+    assert_slice_equal(stored_text("claims"), "owner serves " HOST "\nthird serves y.c.test\nowner serves *.c.test\n"
+                                              "third secures *.d.test\nthird serves detached.test\n");
+    assert_null(stored_text("seen").data);
+}
+
+static void a_queue_keeps_the_neighbours_of_a_detached_route(UNUSED void **state)
+{
+    put_gateway("infra", "");
+    put_route("third", HOST, "infra");
+    put_queue("owner serves " HOST "\\nthird serves " HOST "\\nowner inherits " HOST " x infra\\n");
+    settle();
+    assert_string_equal(owner_of(HOST), "owner");
+    assert_true(serves_route("third", HOST));
+}
+
+static void the_first_record_waits_for_all_routes(UNUSED void **state)
+{
+    put_ingress("stranger", HOST, "");
+    p.lacks_gateways = true;
+    run();
+    assert_true(p.lacks_record);
+    assert_null(p.claims_record);
+
+    put_queue("owner serves " HOST "\\nstranger serves " HOST);
+    run();
+    assert_null(p.claims_record);
+    assert_string_equal(owner_of(HOST), "owner");
+}
+
+/* --- histories, beside a reference that knows a pattern only as a set of hosts --- */
+
+#define NOBODY (-1)
+#define TENANTS ((int)ARRAY_LEN(namespaces))
+#define PATTERNS ((int)ARRAY_LEN(patterns))
+
+static const char *const probes[] = {HOST,          "c.b.test",   "d.e.b.test", "x.test",
+                                     "free.b.test", "y.z.b.test", "free.test"};
+
+/* From the narrowest. */
+static const struct {
+    const char *text;
+    unsigned hosts; /* a bit for each probe */
+    bool for_ingresses, for_routes;
+} patterns[] = {
+    {HOST, 0x01, true, true},      {"c.b.test", 0x02, true, true},  {"d.e.b.test", 0x04, true, true},
+    {"x.test", 0x08, true, true},  {"*.b.test", 0x13, true, false}, {"*.b.test", 0x37, false, true},
+    {"*.test", 0x7f, false, true},
+};
+
+struct wish {
+    int tenant, pattern, gateway, guest; /* an Ingress has no gateway */
+};
+
+static struct reference_model {
+    struct wish wishes[64]; /* the oldest first */
+    int count;
+    bool has_gateway[ARRAY_LEN(namespaces)];
+    struct line {
+        int tenant, gateway;
+    } lines[ARRAY_LEN(patterns)];
+} r;
+
+static bool is_attached(const struct wish *w) { return w->gateway == NOBODY || r.has_gateway[w->gateway]; }
+
+static int line_for(unsigned hosts)
+{
+    for (int i = 0; i < PATTERNS; i++)
+        if (r.lines[i].tenant != NOBODY && (patterns[i].hosts & hosts) == hosts)
+            return i;
+    return NOBODY;
+}
+
+/* The owner's oldest attached object for the line, through that Gateway if one is given. */
+static const struct wish *speaker(int line, int gateway)
+{
+    for (const struct wish *w = r.wishes; w < r.wishes + r.count; w++)
+        if (w->pattern == line && w->tenant == r.lines[line].tenant && is_attached(w) &&
+            (gateway == NOBODY || w->gateway == gateway))
+            return w;
+    return NULL;
+}
+
+static bool is_welcome(const struct wish *w, int line)
+{
+    if (r.lines[line].tenant == w->tenant)
+        return true;
+    if (w->gateway != NOBODY)
+        return w->gateway == r.lines[line].gateway;
+    return speaker(line, NOBODY) != NULL && speaker(line, NOBODY)->guest == w->tenant;
+}
+
+static void reference_settle(void)
+{
+    for (int i = 0; i < PATTERNS; i++)
+        if (speaker(i, r.lines[i].gateway) == NULL || r.lines[i].gateway == NOBODY)
+            r.lines[i].gateway = speaker(i, NOBODY) == NULL ? r.lines[i].gateway : speaker(i, NOBODY)->gateway;
+
+    for (const struct wish *w = r.wishes; w < r.wishes + r.count; w++) {
+        const int line = line_for(patterns[w->pattern].hosts);
+        if (is_attached(w) && line != w->pattern && (line == NOBODY || is_welcome(w, line)))
+            r.lines[w->pattern] = (struct line){w->tenant, w->gateway};
     }
 }
 
-/* The namespace of the route or Ingress that has the host, or "". */
-static struct slice holder(void)
+static void compare(uint64_t seed, int step)
 {
-    const struct host_owner *owner = host_owners_find(&p.model.owners, SLICE("a.b.test"));
-    return owner == NULL || owner->kind == OWNER_LISTENER ? SLICE("")
-                                                          : json_string_at(owner->object, "metadata.namespace");
+    for (size_t i = 0; i < ARRAY_LEN(probes); i++) {
+        const int line = line_for(1u << i);
+        if (strcmp(owner_of(probes[i]), line == NOBODY ? "" : namespaces[r.lines[line].tenant]) != 0)
+            fail_msg("SEED=%llu, step %d: %s belongs to \"%s\"", (unsigned long long)seed, step, probes[i],
+                     owner_of(probes[i]));
+    }
+
+    for (const struct wish *w = r.wishes; w < r.wishes + r.count; w++) {
+        const int line = line_for(patterns[w->pattern].hosts);
+        const bool is_served =
+            (w->gateway == NOBODY ? serves_ingress : serves_route)(namespaces[w->tenant], patterns[w->pattern].text);
+        if (is_served != (is_attached(w) && line != NOBODY && is_welcome(w, line)))
+            fail_msg("SEED=%llu, step %d: %s of %s is %s", (unsigned long long)seed, step, patterns[w->pattern].text,
+                     namespaces[w->tenant], is_served ? "served" : "not served");
+    }
 }
 
-/* The route of "owner" keeps its host while "infra" creates a Gateway again. Rivals serve no wildcard here: an older one
- * takes the host when the listener goes, which is a known fault. */
+static void remove_wish(int at)
+{
+    const struct wish w = r.wishes[at];
+    discard(w.gateway == NOBODY ? INPUT_INGRESSES : INPUT_HTTP_ROUTES, namespaces[w.tenant], patterns[w.pattern].text);
+    memmove(r.wishes + at, r.wishes + at + 1, (size_t)(--r.count - at) * sizeof w);
+}
+
+static void add_wish(struct wish w)
+{
+    for (int i = r.count - 1; i >= 0; i--)
+        if (r.wishes[i].tenant == w.tenant && r.wishes[i].pattern == w.pattern &&
+            (r.wishes[i].gateway == NOBODY) == (w.gateway == NOBODY))
+            remove_wish(i);
+
+    r.wishes[r.count++] = w;
+    if (w.gateway == NOBODY)
+        put_ingress(namespaces[w.tenant], patterns[w.pattern].text, w.guest == NOBODY ? "" : namespaces[w.guest]);
+    else
+        put_route(namespaces[w.tenant], patterns[w.pattern].text, namespaces[w.gateway]);
+}
+
+static void set_gateway(int tenant, bool exists)
+{
+    r.has_gateway[tenant] = exists;
+    if (exists)
+        put_gateway(namespaces[tenant], "");
+    else
+        discard(INPUT_GATEWAYS, namespaces[tenant], "g");
+}
+
+static void replace_namespace(int tenant)
+{
+    for (int i = r.count - 1; i >= 0; i--)
+        if (r.wishes[i].tenant == tenant)
+            remove_wish(i);
+    set_gateway(tenant, false);
+    put_namespace(namespaces[tenant]);
+    confirm_absences();
+
+    for (struct line *l = r.lines; l < r.lines + PATTERNS; l++) {
+        l->tenant = l->tenant == tenant ? NOBODY : l->tenant;
+        l->gateway = l->gateway == tenant ? NOBODY : l->gateway;
+    }
+}
+
+static void release(int pattern)
+{
+    SCOPED(buf_release) struct buf kept = {};
+    SCOPED_TEXT char *key =
+        mem_printf(" %s %s", patterns[pattern].for_ingresses ? "serves" : "routes", patterns[pattern].text);
+    if (stored_text("claims").size == 0)
+        return;
+
+    for (struct slice rest = stored_text("claims"); rest.size > 0;) {
+        const struct slice line = slice_cut(&rest, '\n');
+        buf_printf(&kept, "%.*s\n", SLICE_ARGS(slice_has_suffix(line, slice_str(key)) ? SLICE("") : line));
+    }
+    edit_claims(kept.data);
+    r.lines[pattern].tenant = NOBODY;
+}
+
+static void take_step(struct prng *prng)
+{
+    const int tenant = (int)(prng_next(prng) % TENANTS), other = (int)(prng_next(prng) % TENANTS),
+              pattern = (int)(prng_next(prng) % PATTERNS), choice = (int)(prng_next(prng) % 20);
+
+    if (choice < 5 && patterns[pattern].for_ingresses)
+        add_wish((struct wish){tenant, pattern, NOBODY, choice < 2 ? other : NOBODY});
+    else if (choice < 10 && patterns[pattern].for_routes)
+        add_wish((struct wish){tenant, pattern, choice < 8 ? TENANTS - 1 : other, NOBODY});
+    else if (choice < 14 && r.count > 0)
+        remove_wish((int)(prng_next(prng) % (unsigned)r.count));
+    else if (choice < 16)
+        set_gateway(tenant, !r.has_gateway[tenant]);
+    else if (choice == 16)
+        replace_namespace(tenant);
+    else if (choice < 19)
+        release(pattern);
+    else
+        discard(INPUT_CLAIMS, CLAIMS_NAMESPACE, INGRESS_CLAIMS_NAME);
+}
+
+/* Several steps can pass before a write succeeds. Meanwhile no host gets an owner. */
 static void random_histories(void **state)
 {
-    static const char *const rivals[] = {"third", "stranger"};
-    static const enum input_kind kinds[] = {INPUT_GATEWAYS, INPUT_GATEWAYS, INPUT_HTTP_ROUTES, INPUT_INGRESSES};
-    size_t held = 0;
+    const uint64_t first = getenv("SEED") == NULL ? 1 : strtoull(getenv("SEED"), NULL, 10);
+    const uint64_t count = getenv("SEEDS") == NULL ? 100 : strtoull(getenv("SEEDS"), NULL, 10);
 
-    for (uint64_t seed = 1; seed <= 200; seed++) {
+    for (uint64_t seed = first; seed < first + count; seed++) {
         struct prng prng;
         prng_seed(&prng, seed);
-        begin_empty(state);
-        const size_t listener = prng_next(&prng) % NONE, route_step = prng_next(&prng) % 6;
-        toggle(INPUT_GATEWAYS, "infra", listener);
+        begin(state);
+        r = (struct reference_model){};
+        for (int i = 0; i < PATTERNS; i++)
+            r.lines[i] = (struct line){NOBODY, NOBODY};
+        set_gateway(TENANTS - 1, true);
 
-        for (size_t step = 0; step < 8; step++) {
-            const enum input_kind kind = kinds[prng_next(&prng) % ARRAY_LEN(kinds)];
-            const char *rival = rivals[prng_next(&prng) % ARRAY_LEN(rivals)];
-            if (step == route_step)
-                toggle(INPUT_HTTP_ROUTES, "owner", EXACT);
-            toggle(kind, rival, kind == INPUT_GATEWAYS ? prng_next(&prng) % ARRAY_LEN(hostnames) : EXACT);
+        for (int step = 0; step < 40; step++) {
+            take_step(&prng);
+            run();
+            for (size_t i = 0; i < ARRAY_LEN(probes); i++)
+                assert_true(line_for(1u << i) != NOBODY || owner_of(probes[i])[0] == '\0');
+            if (prng_next(&prng) % 4 == 0)
+                continue;
+            settle();
+            for (int i = 0; i < PASSES_MAX; i++)
+                reference_settle();
+            compare(seed, step);
         }
-
-        const bool holds = slice_is(holder(), "owner");
-        for (int turn = 0; holds && turn < 2; turn++) {
-            toggle(INPUT_GATEWAYS, "infra", listener);
-            if (!slice_is(holder(), "owner"))
-                fail_msg("seed %llu: the route has lost its host in turn %d", (unsigned long long)seed, turn);
-        }
-        held += holds;
         end(state);
     }
-    assert_true(held > 50);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_deleted_object_loses_its_line, begin, end),
-        cmocka_unit_test_setup_teardown(a_lagging_cache_removes_no_line, begin, end),
-        cmocka_unit_test_setup_teardown(an_unlisted_kind_removes_no_line, begin, end),
-        cmocka_unit_test_setup_teardown(an_unseen_record_is_not_overwritten, begin, end),
-        cmocka_unit_test_setup_teardown(a_newer_record_is_not_overwritten, begin, end),
-        cmocka_unit_test_setup_teardown(a_deleted_class_keeps_the_host, begin, end),
-        cmocka_unit_test_setup_teardown(a_missing_certificate_keeps_the_host, begin, end),
-        cmocka_unit_test_setup_teardown(a_rejected_route_keeps_the_host, begin, end),
-        cmocka_unit_test_setup_teardown(a_detached_route_keeps_its_line_and_gets_none, begin, end),
-        cmocka_unit_test_setup_teardown(an_early_wildcard_cannot_grow, begin, end),
-        cmocka_unit_test_setup_teardown(an_unlisted_wildcard_keeps_its_hosts, begin, end),
-        cmocka_unit_test_setup_teardown(a_detached_route_still_shares_its_host, begin, end),
-        cmocka_unit_test(a_detached_route_keeps_its_listeners_host),
-        cmocka_unit_test(a_route_that_moves_releases_its_listeners_host),
-        cmocka_unit_test_setup_teardown(an_inherited_host_is_recorded, begin, end),
-        cmocka_unit_test_setup_teardown(an_orphan_keeps_its_host_from_a_rival_listener, begin, end),
-        cmocka_unit_test_setup_teardown(an_orphan_still_shares_its_host_with_its_gateway, begin, end),
-        cmocka_unit_test_setup_teardown(an_orphan_keeps_its_line_beside_an_ingress, begin, end),
-        cmocka_unit_test_setup_teardown(a_detached_route_stays_recorded_as_inheriting, begin, end),
-        cmocka_unit_test_setup_teardown(an_orphan_prefers_a_gateway_that_exists, begin, end),
-        cmocka_unit_test_setup_teardown(an_orphan_gets_no_host_of_another_route, begin, end),
-        cmocka_unit_test_setup_teardown(naming_a_gateway_gives_none_of_its_hosts, begin, end),
-        cmocka_unit_test_setup_teardown(a_rejected_route_holds_no_host_of_a_foreign_gateway, begin, end),
-        cmocka_unit_test_setup_teardown(a_route_that_yields_to_a_listener_has_no_line, begin, end),
-        cmocka_unit_test_setup_teardown(a_refusal_on_one_node_removes_no_line, begin, end),
-        cmocka_unit_test_setup_teardown(a_further_gateway_of_the_owner_ends_no_sharing, begin, end),
-        cmocka_unit_test_setup_teardown(a_wildcard_route_takes_no_neighbour_to_its_own_gateway, begin, end),
-        cmocka_unit_test(a_listener_that_is_created_again_keeps_its_route),
+        cmocka_unit_test_setup_teardown(a_reinstalled_ingress_keeps_its_host, begin_with_a_rival, end),
+        cmocka_unit_test_setup_teardown(only_the_api_tells_that_a_namespace_is_gone, begin_with_a_rival, end),
+        cmocka_unit_test_setup_teardown(a_namespace_of_the_same_name_is_another, begin_with_a_rival, end),
+        cmocka_unit_test_setup_teardown(an_administrator_gives_a_host_away, begin_with_a_rival, end),
+        cmocka_unit_test_setup_teardown(a_deleted_record_is_written_again, begin_with_a_rival, end),
+        cmocka_unit_test_setup_teardown(a_host_is_not_served_before_its_line, begin_with_a_rival, end),
+        cmocka_unit_test_setup_teardown(one_namespace_cannot_fill_the_record, begin_with_a_rival, end),
+        cmocka_unit_test_setup_teardown(neighbours_outlast_the_first_route, begin, end),
+        cmocka_unit_test_setup_teardown(a_route_takes_no_listeners_host_to_its_own_gateway, begin, end),
+        cmocka_unit_test_setup_teardown(a_listener_keeps_only_foreign_routes_away, begin, end),
+        cmocka_unit_test_setup_teardown(a_listener_opens_no_host_of_a_wildcard, begin, end),
+        cmocka_unit_test_setup_teardown(a_queue_becomes_its_owners, begin, end),
+        cmocka_unit_test_setup_teardown(a_queue_keeps_the_neighbours_of_a_detached_route, begin, end),
+        cmocka_unit_test_setup_teardown(the_first_record_waits_for_all_routes, begin, end),
         cmocka_unit_test(random_histories),
     };
     return RUN_TESTS(tests);

@@ -186,7 +186,9 @@ static void make_both(const char *from, const char *to)
     struct buf text = {0};
     read_objects(from, &o);
     const struct view view = {service, slice_next, certificate, &o, reference};
-    const struct model_input in = {.ingresses = lists[0],
+    struct host_owners owners;
+    const struct model_input in = {.owners = &owners,
+                                   .ingresses = lists[0],
                                    .ingress_count = of_kind(&o, "Ingress", lists[0]),
                                    .classes = lists[1],
                                    .class_count = of_kind(&o, "IngressClass", lists[1]),
@@ -198,6 +200,8 @@ static void make_both(const char *from, const char *to)
         .addresses = addresses, .nodes = nodes, .http_port = 80, .https_port = 443, .view = view};
     for (size_t k = 0; k < GATEWAY_KINDS; k++)
         gateways.of[k] = (struct gateway_objects){lists[2 + k], of_kind(&o, gateway_names[k].kind, lists[2 + k])};
+    gateways_settle_hosts(&in, &gateways, &(struct host_record){}, &owners);
+    host_owners_assume_written(&owners);
     model_make(&in, &m);
     gateways_make(&gateways, &m, &g);
     sites_make(&m, &g);
@@ -211,6 +215,7 @@ static void make_both(const char *from, const char *to)
     compare(&text, to);
     gateways_release(&g);
     model_release(&m);
+    host_owners_release(&owners);
     buf_release(&text);
     json_doc_free(o.doc);
 }

@@ -2,6 +2,7 @@
 #include "tests/test.h"
 
 #include "common/encoding/yaml.h"
+#include "common/kube/ingress_nginx.h"
 
 /* NOLINTBEGIN(bugprone-suspicious-include) */
 #include "tools/keelson/upgrade/review_egress.c"
@@ -31,6 +32,9 @@ static void assert_finding(const struct buf *lines, const char *wanted)
 
 /* --- Ingresses --- */
 
+#define CONTROLLER INGRESS_CONTROLLER
+#define ISOLATES INGRESS_ISOLATES_ANNOTATION
+#define SHARES OWNER_SHARES_ANNOTATION
 #define CLASS(annotations, controller)                                                                                 \
     "[{metadata: {name: c, annotations: {" annotations "}}, spec: {controller: " controller "}}]"
 #define OURS CLASS("", CONTROLLER)
@@ -41,7 +45,17 @@ static void assert_finding(const struct buf *lines, const char *wanted)
 #define OLD(host, annotations) INGRESS("z", "2020", host, annotations)
 #define YOUNG(host, annotations) INGRESS("b", "2021", host, annotations)
 #define SHARED "[" YOUNG("a.test", "") OLD("a.test", "") "]"
-#define LOST "Ingress b/i: it would lose the host a.test, because keelson.io/share-hosts of the Ingress z/i"
+#define LOST "Ingress b/i: after the upgrade, a.test is not served: it belongs to the Ingress z/i, whose annotation"
+
+static void assert_review(const char *lists, const char *record, const char *finding)
+{
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf lines = {};
+    SCOPED_TEXT char *all = mem_printf("{namespaces: [{metadata: {name: b}}, {metadata: {name: z}}], %s}", lists);
+
+    review_ingresses(parse(d, all), parse(d, record), &lines);
+    assert_finding(&lines, finding);
+}
 
 static void the_younger_namespace_loses_a_host_that_is_not_shared(UNUSED void **state)
 {
@@ -64,11 +78,24 @@ static void the_younger_namespace_loses_a_host_that_is_not_shared(UNUSED void **
         {OURS, "[" OLD("www.a.test", NGINX_PREFIX "from-to-www-redirect: 'true'") YOUNG("a.test", "") "]", LOST},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        SCOPED_DOC struct json_doc *d = json_doc_new();
-        SCOPED(buf_release) struct buf lines = {};
-        review_ingresses(parse(d, cases[i].classes), parse(d, cases[i].ingresses), &lines);
-        assert_finding(&lines, cases[i].finding);
+        SCOPED_TEXT char *lists = mem_printf("ingressclasses: %s, ingresses: %s", cases[i].classes, cases[i].ingresses);
+        assert_review(lists, "{}", cases[i].finding);
     }
+}
+
+static void routes_and_a_former_record_count(UNUSED void **state)
+{
+    assert_review("ingressclasses: " OURS ", ingresses: " SHARED, "{data: {claims: 'b serves a.test', seen: ''}}",
+                  "Ingress z/i: after the upgrade, a.test is not served: it belongs to the Ingress b/i");
+    assert_review(
+        "ingressclasses: " OURS ", ingresses: [" YOUNG(
+            "a.test", "") "],"
+                          "gatewayclasses: [{metadata: {name: c}, spec: {controllerName: " CONTROLLER "}}],"
+                          "gateways: [{metadata: {namespace: z, name: g},"
+                          "            spec: {gatewayClassName: c, listeners: [{name: l, port: 80, protocol: HTTP}]}}],"
+                          "httproutes: [{metadata: {namespace: z, name: r, creationTimestamp: '2020-01-01T00:00:00Z'},"
+                          "              spec: {parentRefs: [{name: g}], hostnames: ['*.test'], rules: [{}]}}]",
+        "{}", "Ingress b/i: after the upgrade, a.test is not served: it belongs to the route z/r");
 }
 
 /* --- NetworkPolicies --- */
@@ -131,6 +158,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_younger_namespace_loses_a_host_that_is_not_shared),
+        cmocka_unit_test(routes_and_a_former_record_count),
         cmocka_unit_test(a_policy_is_named_until_it_allows_the_dns_and_the_api),
     };
     return RUN_TESTS(tests);
