@@ -603,15 +603,6 @@ size_t json_size(const struct json *v)
     return yyjson_mut_is_ctn(val(v)) ? yyjson_mut_get_len(val(v)) : 0;
 }
 
-OUT_OF_LINE static struct json *member_of_large(const yyjson_mut_val *object, struct slice key)
-{
-    struct member_index *x = index_of(object);
-    if (x == NULL)
-        return json(yyjson_mut_obj_getn((void *)(uintptr_t)object, key.data, key.size));
-    const yyjson_mut_val *found = index_find(x, object, key)->key;
-    return found == NULL ? NULL : json(found->next);
-}
-
 /* Equality of `size` bytes, at least one. Keys are short: two words that may overlap cover most. */
 static inline bool same_bytes(const char *a, const char *b, size_t size)
 {
@@ -625,20 +616,35 @@ static inline bool same_bytes(const char *a, const char *b, size_t size)
     return memcmp(a + size - 8, b + size - 8, 8) == 0;
 }
 
-static inline struct json *member_of(const struct json *object, struct slice key)
+static IN_LINE yyjson_mut_val *key_search(const yyjson_mut_val *object, struct slice key)
+{
+    yyjson_mut_val *at = object->uni.ptr;
+    for (size_t left = length(object); left > 0; left--) {
+        at = next_key(at);
+        if (length(at) == key.size && (key.size == 0 || same_bytes(at->uni.str, key.data, key.size)))
+            return at;
+    }
+    return NULL;
+}
+
+OUT_OF_LINE static yyjson_mut_val *key_of_large(const yyjson_mut_val *object, struct slice key)
+{
+    struct member_index *x = index_of(object);
+    return x == NULL ? key_search(object, key) : index_find(x, object, key)->key;
+}
+
+/* The member's value follows its key in the ring. */
+static inline yyjson_mut_val *key_of(const struct json *object, struct slice key)
 {
     if (!yyjson_mut_is_obj(val(object)) || key.data == NULL)
         return NULL;
-    const yyjson_mut_val *at = val(object)->uni.ptr;
-    size_t left = length(val(object));
-    if (left > UNINDEXED_MEMBERS_MAX)
-        return member_of_large(val(object), key);
-    for (; left > 0; left--) {
-        at = next_key(at);
-        if (length(at) == key.size && (key.size == 0 || same_bytes(at->uni.str, key.data, key.size)))
-            return json(at->next);
-    }
-    return NULL;
+    return length(val(object)) > UNINDEXED_MEMBERS_MAX ? key_of_large(val(object), key) : key_search(val(object), key);
+}
+
+static inline struct json *member_of(const struct json *object, struct slice key)
+{
+    const yyjson_mut_val *found = key_of(object, key);
+    return found == NULL ? NULL : json(found->next);
 }
 
 struct json *json_get_slice(const struct json *object, struct slice key)
@@ -873,13 +879,15 @@ void json_set_slice(struct json_doc *d, struct json *object, struct slice key, s
 {
     ASSERT(json_type(object) == JSON_OBJECT);
     ASSERT(value != NULL);
-    yyjson_mut_val *old = val(member_of(object, key));
-    if (old == NULL) {
+    yyjson_mut_val *found = key_of(object, key);
+    if (found == NULL) {
         add_member(d, val(object), val(json_new_string(d, key)), val(value));
         return;
     }
-    old->tag = val(value)->tag;
-    old->uni = val(value)->uni;
+
+    /* The value itself takes the place, as in a new member, because the caller may go on to fill it. */
+    val(value)->next = next_key(found);
+    found->next = val(value);
 }
 
 void json_add_slice(struct json_doc *d, struct json *object, struct slice key, struct json *value)
@@ -929,9 +937,8 @@ struct json *json_ensure_object(struct json_doc *d, struct json *object, const c
         struct slice key = slice_cut(&rest, '.');
         struct json *next = json_get_slice(at, key);
         if (json_type(next) != JSON_OBJECT) {
-            struct json *made = json_new_object(d);
-            json_set_slice(d, at, key, made);
-            next = next == NULL ? made : next; /* an existing member is overwritten in place */
+            next = json_new_object(d);
+            json_set_slice(d, at, key, next);
         }
         at = next;
     }

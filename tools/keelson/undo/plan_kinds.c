@@ -72,8 +72,10 @@ static void limit_binding(struct undo_plan *p, struct undo_object *volume)
     const struct undo_object *claim = undo_graph_live_owner(p->graph, original);
 
     /* A claim that has outlived its volume accepts only a volume with its UID. */
-    if (s->is_lost && undo_is_present(claim) && undo_graph_volume(p->graph, claim->live) == volume)
-        json_set(p->graph->doc, spec, "claimRef", json_copy(p->graph->doc, original));
+    if (s->is_lost && undo_is_present(claim) && undo_graph_volume(p->graph, claim->live) == volume) {
+        former = json_copy(p->graph->doc, original);
+        json_set(p->graph->doc, spec, "claimRef", former);
+    }
     if (json_get(former, "uid") == NULL)
         return;
 

@@ -170,6 +170,27 @@ static void changes_in_place(void **state)
     json_doc_free(d);
 }
 
+/* An object of 100 members has an index. */
+static void a_value_that_replaces_another_can_still_be_filled(void **)
+{
+    for (int members = 1; members <= 100; members += 99) {
+        SCOPED_DOC struct json_doc *d = json_doc_new();
+        struct json *v = json_new_object(d), *list = json_new_array(d);
+        for (int i = 0; i < members; i++) {
+            SCOPED_TEXT char *key = mem_printf("k%d", i);
+            json_set_int(d, v, key, i);
+        }
+
+        const struct json *replaced = json_get(v, "k0");
+        json_set(d, v, "k0", list);
+        json_append(list, json_new_int(d, 7));
+        assert_prints(json_get(v, "k0"), "[7]");
+        assert_prints(replaced, "0");
+        assert_true(json_equal(v, json_copy(d, v)));
+        assert_int_equal(json_size(v), members);
+    }
+}
+
 static void iterates_and_removes(void **state)
 {
     (void)state;
@@ -400,6 +421,7 @@ int main(void)
         cmocka_unit_test(reads_integers),
         cmocka_unit_test(finds_by_path_and_forgives_wrong_types),
         cmocka_unit_test(changes_in_place),
+        cmocka_unit_test(a_value_that_replaces_another_can_still_be_filled),
         cmocka_unit_test(iterates_and_removes),
         cmocka_unit_test(compares_and_finds_duplicates),
         cmocka_unit_test(the_last_of_each_counts),

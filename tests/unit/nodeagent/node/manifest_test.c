@@ -61,6 +61,13 @@ static void one_pod(void **state)
     json_doc_free(d);
 }
 
+static void empty_annotations_get_the_agents(void **)
+{
+    struct told t = read_at(POD(", annotations: null"), "/m/web.yaml", 1000000);
+    assert_non_null(strstr(t.json.data, "\"kubernetes.io/config.source\":\"file\""));
+    buf_release(&t.json);
+}
+
 /* What makes another pod: another text, another place; not another moment. */
 static void identity(void **state)
 {
@@ -129,8 +136,8 @@ static void manifests_get_the_defaults_of_the_api(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(one_pod), cmocka_unit_test(identity),
-                                       cmocka_unit_test(lists_and_refusals),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(one_pod), cmocka_unit_test(empty_annotations_get_the_agents),
+                                       cmocka_unit_test(identity), cmocka_unit_test(lists_and_refusals),
                                        cmocka_unit_test(manifests_get_the_defaults_of_the_api)};
     return RUN_TESTS(tests);
 }
