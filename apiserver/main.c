@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/apiserver.h"
+#include "apiserver/auth/authn/token_file.h"
 #include "apiserver/auth/servers.h"
 #include "apiserver/proxy/pod_routes.h"
 #include "apiserver/command_line.h"
@@ -303,6 +304,9 @@ static int start(struct process *p, const struct command_line *o, struct cgroup_
     if (!o->auth.anonymous && p->auth.authentication.anonymous)
         log_warn(env->log, "--anonymous-auth=false has no effect, because the file enables anonymous requests", "file=%s",
                  o->auth.authentication_config);
+    if (token_file_skipped_line(p->auth.tokens) > 0)
+        log_warn(env->log, "ignoring lines with an empty token", "file=%s first_line=%d", o->auth.token_file,
+                 token_file_skipped_line(p->auth.tokens));
     struct tls *const all[] = {p->store_tls, p->server_tls, p->kubelet_tls, p->auth.proxies};
     tls_watch_start(&p->credentials, env);
     for (size_t i = 0; i < ARRAY_LEN(all); i++)

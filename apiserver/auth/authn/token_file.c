@@ -13,6 +13,7 @@ struct holder {
 struct token_file {
     struct arena memory;
     struct map users; /* by the SHA-256 of the token, so that the lookup time does not leak the token */
+    int skipped_line;
 };
 
 #define COLUMNS 4 /* further ones are ignored, as Kubernetes does */
@@ -50,7 +51,7 @@ static size_t count_groups(struct slice list)
     return n;
 }
 
-static int add_line(struct token_file *f, struct slice line, struct err *reterr)
+static int add_line(struct token_file *f, struct slice line, int number, struct err *reterr)
 {
     struct buf fields[COLUMNS] = {{0}};
     struct holder *u = arena_alloc(&f->memory, sizeof *u);
@@ -62,8 +63,11 @@ static int add_line(struct token_file *f, struct slice line, struct err *reterr)
     if (code == 0 && n < 3)
         code =
             err_set(reterr, ERR_BAD_REQUEST, "expected at least 3 columns (token, user name, user uid), found %zu", n);
-    if (code == 0 && (fields[0].size == 0 || fields[1].size == 0))
-        code = err_set(reterr, ERR_BAD_REQUEST, "empty token or user name");
+    const bool has_token = fields[0].size > 0;
+    if (!has_token && f->skipped_line == 0)
+        f->skipped_line = number;
+    if (code == 0 && has_token && fields[1].size == 0)
+        code = err_set(reterr, ERR_BAD_REQUEST, "empty user name");
     if (code == 0 && count_groups(buf_slice(&fields[3])) >= USER_GROUPS_MAX) /* every user gets one more group */
         code = err_set(reterr, ERR_BAD_REQUEST, "more than %d groups", USER_GROUPS_MAX - 1);
     if (code == 0) {
@@ -72,7 +76,7 @@ static int add_line(struct token_file *f, struct slice line, struct err *reterr)
         u->groups = arena_slice(&f->memory, buf_slice(&fields[3]));
         tls_sha256_text(buf_slice(&fields[0]), key);
     }
-    if (code == 0 && map_put(&f->users, slice_str(key), u) != NULL)
+    if (code == 0 && has_token && map_put(&f->users, slice_str(key), u) != NULL)
         code = err_set(reterr, ERR_BAD_REQUEST, "duplicate token");
     for (size_t i = 0; i < COLUMNS; i++)
         buf_release(&fields[i]);
@@ -87,7 +91,7 @@ int token_file_parse(struct slice text, struct token_file **ret, struct err *ret
         struct slice line = slice_cut(&text, '\n');
         if (line.size > 0 && line.data[line.size - 1] == '\r')
             line.size--;
-        if (line.size > 0 && (code = add_line(f, line, reterr)) != 0)
+        if (line.size > 0 && (code = add_line(f, line, number, reterr)) != 0)
             (void)err_wrap(reterr, code, "line %d", number); /* returns the same code */
     }
     if (code == 0)
@@ -96,6 +100,8 @@ int token_file_parse(struct slice text, struct token_file **ret, struct err *ret
         token_file_free(f);
     return code;
 }
+
+int token_file_skipped_line(const struct token_file *f) { return f == NULL ? 0 : f->skipped_line; }
 
 void token_file_free(struct token_file *f)
 {
