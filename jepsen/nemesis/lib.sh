@@ -62,7 +62,7 @@ decode_list() { # separator, text → $list
 inventory_load() { # file
     local line words word name key value decoded list encoded=''
     while IFS= read -r line || [ -n "$line" ]; do
-        name=''
+        name='' line=${line%$'\r'} line=${line#$'\xef\xbb\xbf'} # as an editor on Windows saves it
         read -ra words <<<"$line"
         for word in "${words[@]}"; do
             key=${word%%=*}

@@ -111,6 +111,7 @@ for m in master-1 master-2 master-3; do # sh -c takes one word with a command li
         "data=$CLUSTER_DIR/data/$m/store start=$bin/keelson start $m --dir $CLUSTER_DIR"
 done >"$work/hosts/inventory"
 echo "tls=$RSCTL_CACERT,$RSCTL_CERT,$RSCTL_KEY" >>"$work/hosts/inventory"
+sed -i 's/$/\r/' "$work/hosts/inventory" # as saved on Windows
 lead=$(leader)
 nemesis partition start leader --inventory "$work/hosts/inventory"
 expect "who is cut off" "\{$lead\}" "$said"
