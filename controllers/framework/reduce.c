@@ -22,7 +22,8 @@ enum {
     EPHEMERAL = 8,
     DATA_MATTERS = 16,
     RESIZING = 32,
-    TOLERATES = 64
+    TOLERATES = 64,
+    DELETING = 128
 };
 
 static const char *const annotations[] = {"controller.kubernetes.io/pod-deletion-cost",
@@ -96,7 +97,8 @@ static const struct reduction condition_table = {REDUCE_FIELDS(condition_fields)
 static unsigned container_status_traits(const struct reduce_source *s)
 {
     const struct slice count = reduce_value(s, "restartCount");
-    return (count.size == 0 || slice_is(count, "0")) && !reduce_inherits(s, RESIZING) ? REDUCE_DROP : 0;
+    const bool matters = reduce_inherits(s, RESIZING) || reduce_inherits(s, DELETING);
+    return (count.size == 0 || slice_is(count, "0")) && !matters ? REDUCE_DROP : 0;
 }
 
 static const struct reduce_field container_status_fields[] = {
@@ -104,6 +106,7 @@ static const struct reduce_field container_status_fields[] = {
     {.path = "name", .when = RESIZING},
     {.path = "allocatedResources", .when = RESIZING},
     {.path = "resources", .when = RESIZING},
+    {.path = "state", .when = DELETING},
 };
 static const struct reduction container_status_table = {REDUCE_FIELDS(container_status_fields),
                                                         .traits = container_status_traits};
@@ -142,7 +145,9 @@ static unsigned pod_traits(const struct reduce_source *s)
                            reduce_contains(s, "spec.tolerations", "\"tolerationSeconds\"");
     return (tolerates ? TOLERATES : 0u) | (affinity ? AFFINITY_MATTERS : 0) |
            (reduce_contains(s, "status.podIPs", ",") ? DUAL_STACK : 0) |
-           (slice_is(reduce_value(s, "status.phase"), "\"Failed\"") ? FAILED : 0) | (may_be_resizing(s) ? RESIZING : 0);
+           (slice_is(reduce_value(s, "status.phase"), "\"Failed\"") ? FAILED : 0) |
+           (may_be_resizing(s) ? RESIZING : 0) |
+           (reduce_contains(s, "metadata", "\"deletionTimestamp\"") ? DELETING : 0);
 }
 
 static const struct reduce_field pod_fields[] = {
@@ -174,6 +179,7 @@ static const struct reduce_field pod_fields[] = {
     {.path = "status.conditions", .of = &condition_table, .whole = FAILED},
     {.path = "status.initContainerStatuses", .of = &container_status_table, .whole = FAILED},
     {.path = "status.containerStatuses", .of = &container_status_table, .whole = FAILED},
+    {.path = "status.ephemeralContainerStatuses", .of = &container_status_table, .when = DELETING},
 };
 static const struct reduction pod_table = {REDUCE_FIELDS(pod_fields), .kind = "Pod", .traits = pod_traits};
 

@@ -112,11 +112,24 @@ static void node_volume_keys(const struct view *v, struct object *node, controll
     view_pods_on(v, node->name, add_volumes_of_pod, &(struct adding){{add, arg}, v});
 }
 
-/* A pod that is deleted before it has a sandbox never starts. If its node is dead, nothing ends the pod. */
+static bool may_run_containers(const struct object *pod)
+{
+    static const char *const lists[] = {"status.initContainerStatuses", "status.containerStatuses",
+                                        "status.ephemeralContainerStatuses"};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    const struct json *tree = object_tree(pod, d);
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
+        for (struct json_iterator at = json_iterate(json_at(tree, lists[i])); json_next(&at);)
+            if (json_at(at.value, "state.terminated") == NULL && json_at(at.value, "state.waiting") == NULL)
+                return true;
+    return false;
+}
+
+/* The rule is Kubernetes' IsPodTerminated. A deleted pod starts no container, and if its node is dead, nothing ends it.
+ * The status may be outdated, but a node that has the volume mounted lists it in volumesInUse. */
 static bool needs_volumes(const struct object *pod)
 {
-    return !pod->ended && !(pod->deleting && slice_is(name_at(pod, "status.phase"), "Pending") &&
-                            name_at(pod, "status.podIP").size == 0);
+    return !pod->ended && (!pod->deleting || may_run_containers(pod));
 }
 
 static bool pod_matters(const struct object *old, const struct object *new)

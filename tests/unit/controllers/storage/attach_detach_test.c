@@ -178,6 +178,37 @@ static void a_node_is_waited_for(void **state)
     }
 }
 
+static void a_deleted_pod_keeps_its_volume_only_while_a_container_runs(void **state)
+{
+    static const struct {
+        const char *list, *state;
+        bool stays;
+    } cases[] = {
+        {"containerStatuses", "\"waiting\":{\"reason\":\"CrashLoopBackOff\"}", false},
+        {"containerStatuses", "\"terminated\":{\"exitCode\":0}", false},
+        {"containerStatuses", "\"running\":{}", true},
+        {"containerStatuses", "", true},
+        {"initContainerStatuses", "\"running\":{}", true},
+        {"ephemeralContainerStatuses", "\"running\":{}", true},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct fake_view *v = *state;
+        add_node(v, "n", "", IN_USE "," LISTED ",\"conditions\":[{\"type\":\"Ready\",\"status\":\"Unknown\"}]");
+        add_volume(v, "ReadWriteOnce", SOURCE);
+        add_attachment_unused_for_six_minutes(v);
+        fake_view_add(v, "pods",
+                      "{\"metadata\":{\"namespace\":\"ns\",\"name\":\"a\",\"uid\":\"u-a\",\"deletionTimestamp\":"
+                      "\"2025-12-31T23:54:00Z\"},\"spec\":{\"nodeName\":\"n\",\"volumes\":[{\"name\":\"a\","
+                      "\"persistentVolumeClaim\":{\"claimName\":\"c\"}}]},\"status\":{\"phase\":\"Running\","
+                      "\"podIP\":\"10.0.0.2\",\"%s\":[{\"name\":\"c\",\"restartCount\":0,\"state\":{%s}}]}}",
+                      cases[i].list, cases[i].state);
+
+        struct plan *p = reconcile(v, "n");
+        assert_int_equal(fake_plan_find(p, PLAN_DELETE, 0) == NULL, cases[i].stays);
+        plan_free(p);
+    }
+}
+
 /* One that does not answer is believed to be gone after six minutes; one that does is waited for. */
 static void a_silent_node_has_six_minutes(void **state)
 {
@@ -381,6 +412,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(what_is_attached_is_listed, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(a_missing_node_or_volume_is_confirmed, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(a_node_is_waited_for, fake_view_setup, fake_view_teardown),
+        cmocka_unit_test_setup_teardown(a_deleted_pod_keeps_its_volume_only_while_a_container_runs, fake_view_setup,
+                                        fake_view_teardown),
         cmocka_unit_test_setup_teardown(a_silent_node_has_six_minutes, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(an_attachment_outlives_its_drivers_need_by_a_minute, fake_view_setup,
                                         fake_view_teardown),
