@@ -23,6 +23,7 @@
 #define STATS_TIMEOUT_MS 30000
 #define RELEASE_RETRY_FIRST_MS 500 /* doubling, as in a kubelet */
 #define RELEASE_RETRY_MAX_MS 120000
+#define ABSENCES_MAX 8 /* about five seconds during a shutdown, for a driver that is restarting */
 
 /* Work in the background. It names its record, because the same pod may mount and release the volume again. */
 struct csi_release {
@@ -32,6 +33,7 @@ struct csi_release {
     struct csi_call call; /* `impl` is set while its task runs */
     struct timer retry;
     unsigned delay_ms;
+    unsigned absences; /* attempts in a row that have failed only for lack of a driver */
 };
 
 static void go_on(struct csi_task *t);
@@ -76,6 +78,8 @@ static void volume_observe(const struct csi_task *t, int status)
 
 void csi_step_failed(struct csi_task *t, const struct err *why)
 {
+    const bool is_driver_down = t->v.driver == NULL || (t->waits_for == CSI_FOR_DRIVER && why->code == ERR_CONNECT);
+    t->call->has_other_failure |= !is_driver_down;
     t->why = *why;
     if (t->has_volume)
         (void)err_wrap(&t->why, why->code, "%s failed for volume \"%s\" : driver %s",
@@ -206,6 +210,8 @@ static const struct csi_step *steps_of(const struct csi_task *t, const struct cs
 {
     if (t->steps == csi_mount_steps || t->call->pod->volumes[t->next_volume].is_new)
         return r != NULL && r->publication == CSI_READY ? NULL : csi_mount_steps;
+    if (r != NULL && r->publication == CSI_PUBLISHED && !r->is_confirmed)
+        return csi_remount_steps;
     return csi_needs_expansion(t) || may_require_republish(t->csi, t->volume.driver) ? csi_refresh_steps : NULL;
 }
 
@@ -495,6 +501,7 @@ static void on_released(struct csi_call *call, int status, const struct err *why
         close_if_idle(s);
         return;
     }
+    u->absences = call->has_other_failure ? 0 : u->absences + 1;
     log_warn(s->env->log, "cannot release a volume; retrying later", "uid=%s why=%s", u->uid, why->message);
     loop_timer_start(&s->env->loop, &u->retry, u->delay_ms);
     u->delay_ms = backoff_next_ms(u->delay_ms, 0, RELEASE_RETRY_MAX_MS);
@@ -532,13 +539,15 @@ void csi_suspend(struct csi *s, const char *uid)
 bool csi_hurry(struct csi *s)
 {
     const uint64_t soon_ms = clock_monotonic_ms(&s->env->clock) + 2 * RELEASE_RETRY_FIRST_MS;
+    bool is_worth_waiting = false;
     LIST_FOR_EACH(at, &s->releases)
     {
         struct csi_release *u = container_of(at, struct csi_release, link);
         if (timer_armed(&u->retry) && u->retry.deadline_ms > soon_ms)
             loop_timer_start(&s->env->loop, &u->retry, RELEASE_RETRY_FIRST_MS);
+        is_worth_waiting |= u->absences < ABSENCES_MAX;
     }
-    return !list_empty(&s->releases);
+    return is_worth_waiting;
 }
 
 /* --- life cycle --- */

@@ -34,7 +34,8 @@ struct csi_call {
     void (*done)(struct csi_call *c, int status, const struct err *why); /* once, never inside a call */
     void *data;                                                          /* for the caller's use */
     bool (*warn)(void *data, const char *reason, const struct err *why); /* as in runtime_call */
-    bool exceeds_limit; /* after an error: the node can attach no more volumes, and its limit is being corrected */
+    bool exceeds_limit;     /* after an error: the node can attach no more volumes, and its limit is being corrected */
+    bool has_other_failure; /* after an error: a volume has failed although its driver was there */
     void *impl;
 };
 
@@ -45,7 +46,7 @@ void csi_close(struct csi *s, void (*closed)(void *arg), void *arg); /* after th
  * after one has failed. A volume is mounted once, and stays so until csi_unmount. */
 void csi_mount(struct csi *s, struct csi_call *c);
 /* For a running pod: republishes volumes whose driver requires that, and expands volumes that have grown.
- * One with `is_new` is mounted. */
+ * One with `is_new` is mounted. One that an earlier agent has mounted is staged and published again, as by a kubelet. */
 void csi_refresh(struct csi *s, struct csi_call *c);
 void csi_unmount(struct csi *s, struct csi_call *c);
 void csi_abort(struct csi_call *c); /* `done` follows soon, usually with ERR_CANCELED */
@@ -55,7 +56,8 @@ void csi_cancel(struct csi_call *c);
 /* For a pod that has stopped until the next boot: unmounts its PersistentVolumes in the background. Inline volumes
  * stay, because unpublishing deletes them. It may be called repeatedly. */
 void csi_suspend(struct csi *s, const char *uid);
-/* Ends the back-off of volumes that are being released in the background, and returns whether there are any. */
+/* Ends the back-off of volumes that are being released in the background, and returns whether any is worth
+ * waiting for. One whose driver has been down for some seconds is not. */
 bool csi_hurry(struct csi *s);
 
 bool csi_wanted(const struct pod *p, const struct pod_data *fetched); /* the pod has CSI volumes */

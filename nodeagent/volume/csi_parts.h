@@ -76,7 +76,8 @@ struct csi_step {
     void (*begin)(struct csi_task *t); /* must lead to one of the two calls below; NULL in the last row */
 };
 
-extern const struct csi_step csi_mount_steps[], csi_refresh_steps[], csi_unmount_steps[], csi_unstage_steps[];
+extern const struct csi_step csi_mount_steps[], csi_remount_steps[], csi_refresh_steps[];
+extern const struct csi_step csi_unmount_steps[], csi_unstage_steps[];
 /* The timer of a task that waits for an object to change, or for fsGroup. */
 void csi_on_timer(struct timer *timer);
 bool csi_needs_attachment(const struct csi_task *t);

@@ -31,6 +31,7 @@ struct csi_record {
         CSI_READY,       /* fsGroup and expansion have followed */
     } publication;
     int64_t size_bytes;   /* that this node has last seen or made it; 0: unknown */
+    bool is_confirmed;    /* a NodePublishVolume of this agent has succeeded */
     bool notes_refusal;   /* its file says that the driver has refused to publish it */
     bool expands_offline; /* the driver has refused to expand it while it is in use */
     uint64_t visited_by;  /* the last task that tried to unpublish it */

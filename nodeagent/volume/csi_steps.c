@@ -352,6 +352,7 @@ static void on_published(struct grpc_query *a, int status, const struct err *why
     struct csi_record *r = csi_volume_record(t);
     ASSERT(r != NULL);
 
+    r->is_confirmed |= status == 0;
     if (status == 0 && r->publication < CSI_PUBLISHED)
         r->publication = CSI_PUBLISHED;
     else if (r->publication < CSI_PUBLISHED)
@@ -656,6 +657,21 @@ const struct csi_step csi_mount_steps[] = {
     {always, publish},
     {has_group, give_to_group},
     {has_grown_read_only, read_only_skip},
+    {has_expand_secret, fetch_expand_secret},
+    {is_resize_pending, report_start},
+    {has_grown, expand},
+    {has_grown, report_size},
+    {NULL, NULL},
+};
+/* The pod runs, so its files keep their group and modes. */
+const struct csi_step csi_remount_steps[] = {
+    {always, fetch_driver},
+    {csi_needs_attachment, fetch_attachment},
+    {has_stage_secret, fetch_stage_secret},
+    {has_publish_secret, fetch_publish_secret},
+    {has_tokens, fetch_token},
+    {is_first_user, stage},
+    {always, publish},
     {has_expand_secret, fetch_expand_secret},
     {is_resize_pending, report_start},
     {has_grown, expand},

@@ -29,7 +29,11 @@ kubectl delete pod first --wait=false >/dev/null || fail "delete"
 left=$(dirname "$(find "$CLUSTER_DIR" -path '*/kubernetes.io~csi/shelf/vol_data.json' | head -n 1)")
 left=${left/%pods*/pods/00000000-left/volumes/kubernetes.io~csi/lost} # as of a pod that was deleted before it had begun
 mkdir -p "$left" && echo "{\"driverName\":\"$driver\",\"volumeHandle\":\"lost\"}" >"$left/vol_data.json" || fail "write"
+: >"$work/data/calls"
 keelson start node-1 >/dev/null || fail "start node-1"
+until_output 30 "the running pod's volume is published again" 'NodePublishVolume handle-shelf .*pod.name":"second"' \
+    cat "$work/data/calls"
+[ "$(grep -c NodeStageVolume "$work/data/calls")" = 1 ] || fail "not staged again once: $(calls)"
 until_true 30 "its volume is taken back" called "NodeUnpublishVolume handle-shelf"
 until_true 10 "and one that nobody else knows of" called "NodeUnpublishVolume lost"
 [ -n "$(find "$CLUSTER_DIR" -name globalmount)" ] || fail "the node's folder for the volume is gone"

@@ -6,6 +6,7 @@ common="separate_volumes block_paths shared_growth deleted_claim groups sub_path
 common+=" options host_path_options foreign_mount memory_outlives_sandbox propagation"
 common+=" sub_path_options read_only_disk read_only_mount foreign_mount_of_pool"
 own="host_mounts_stay covered_sub_path one_share_twice slow_repair slow_staging false_unpublish in_use shutdown"
+own+=" remount driver_down"
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/storage.bash
 . tests/e2e/lib/kubelet_pods.bash
@@ -501,6 +502,41 @@ shutdown() {
     keelson start node-1 >/dev/null || fail "start node-1"
     until_output 60 "the pod has its disk again" '^ready last$' kubectl logs writer
     remove writer
+}
+
+remount() {
+    step "a restarted agent has the driver repair a running pod's mount, and leaves the files' modes alone"
+    volume frail
+    pod holder "persistentVolumeClaim: {claimName: frail}" "touch /data/key; chmod 600 /data/key; sleep 1000"
+    until_output 40 "the pod has written" '^600$' stat -c %a "$work/data/handle-frail/key"
+    local target
+    target=/var/lib/kubelet/pods/$(kubectl get pod holder -o 'jsonpath={.metadata.uid}')
+    target+=/volumes/kubernetes.io~csi/frail/mount
+    must exec driver -- umount "$target"
+    refuse_output "the mount is gone" key kubectl exec driver -- ls "$target"
+
+    agent_signal TERM
+    agent_await_exit
+    keelson start node-1 >/dev/null || fail "start node-1"
+    until_output 60 "the mount is back" '^key$' kubectl exec driver -- ls "$target"
+    expect "the file's mode" '^600$' "$(stat -c %a "$work/data/handle-frail/key")"
+    remove holder
+}
+
+driver_down() {
+    step "a shutdown does not wait a minute for a driver that is down"
+    volume orphan
+    pod stranded "persistentVolumeClaim: {claimName: orphan}" "sleep 1000"
+    must run plain --image keelson/demo:1 --command -- sh -c "$idle"
+    must wait --for condition=Ready pod/stranded pod/plain --timeout 60s
+    must delete pod driver
+
+    local began=$SECONDS
+    agent_signal PWR
+    until_output 100 "the other pods' turn" 'pods=1 .*only_csi=0' tail -n 50 "$CLUSTER_DIR/logs/node-1.nodeagent.log"
+    ((SECONDS - began < 30)) || fail "the pod without a volume was signaled after $((SECONDS - began)) s"
+    agent_await_exit
+    keelson start node-1 >/dev/null || fail "start node-1"
 }
 
 failed=''
