@@ -44,7 +44,7 @@ RUN if [ -n "$STATIC" ]; then tools/images_master.sh "build/$CONFIG/bin" build/i
 
 FROM $BASE
 RUN apt-get -q update && DEBIAN_FRONTEND=noninteractive apt-get -q -y --no-install-recommends install \
-    libarchive13t64 libisal2 libjemalloc2 libldns3t64 libllhttp9.2 libmicrohttpd12t64 libmsgpack-c2 \
+    libarchive13t64 libcurl4t64 libisal2 libjemalloc2 libldns3t64 libllhttp9.2 libmicrohttpd12t64 libmsgpack-c2 \
     libnetfilter-conntrack3 libraft0 libre2-11 libsodium23 libsystemd0 libuv1t64 libyaml-0-2 libyyjson0 \
     ca-certificates containernetworking-plugins crun curl dnsmasq-base e2fsprogs haproxy iproute2 iptables jq kmod \
     kubernetes-client nftables procps socat strace tzdata zstd && \

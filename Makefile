@@ -104,6 +104,7 @@ LINK = $(CC) $(CFLAGS) $(LINKER_$(CONFIG)) -rdynamic $(RPATH) -o $@ $(filter %.o
 
 BINARIES := $(addprefix $(B)/bin/,$(COMPONENTS))
 SHIM := $(B)/bin/nodeagent-shim
+PULLER := $(B)/bin/nodeagent-pull
 TOOLS := $(addprefix $(B)/bin/,rsctl keelson bench)
 MANUAL := $(B)/man/man1/keelson.1 $(B)/man/man1/rsctl.1 $(patsubst %,$(B)/man/man8/keelson-%.8,$(COMPONENTS))
 ENVTEST := $(addprefix build/envtest/,etcd kube-apiserver kubectl)
@@ -115,7 +116,7 @@ JEPSEN := $(patsubst jepsen/%_main.c,$(B)/bin/jepsen-%,$(JEPSEN_MAINS))
 # Debian 12's own HAProxy is too old. The package and the tarball always carry one.
 CARRIED_HAPROXY := $(B)/bin/haproxy/debian/doc/CARRIED
 HAPROXY := $(B)/bin/haproxy/haproxy $(if $(filter debian-12,$(SYSTEM)),$(CARRIED_HAPROXY))
-RUNNABLE := $(BINARIES) $(SHIM) $(HAPROXY) $(B)/bin/rsctl $(B)/bin/keelson $(JEPSEN) $(FAULTS)
+RUNNABLE := $(BINARIES) $(SHIM) $(PULLER) $(HAPROXY) $(B)/bin/rsctl $(B)/bin/keelson $(JEPSEN) $(FAULTS)
 UNIT_SOURCES := $(if $(wildcard tests/unit),$(call find,tests/unit,*_test.c))
 UNITS := $(addprefix $(B)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 
@@ -304,10 +305,12 @@ $(BINARIES) $(TOOLS): $(B)/commit.o
 
 # Every container has a shim, so a further library must fail the link.
 $(SHIM): private LDLIBS := -lyyjson -lxxhash
-$(SHIM): $(B)/nodeagent/shim/main.o $(B)/libnodeagent.a $(B)/libcommon.a
+# The agent's link fails if it calls libcurl, whose libraries would stay in its memory.
+$(PULLER) $(B)/unit/image_test $(B)/unit/transfer_test $(B)/tests/unit/nodeagent/linked: private LDLIBS += -lcurl
+$(SHIM) $(PULLER): $(B)/bin/nodeagent-%: $(B)/nodeagent/%/main.o $(B)/libnodeagent.a $(B)/libcommon.a
 	@mkdir -p $(@D)
 	$(if $(V),,@echo "  LD $@";) $(LINK)
-$(B)/bin/nodeagent: | $(SHIM)
+$(B)/bin/nodeagent: | $(SHIM) $(PULLER)
 
 $(B)/bin/haproxy/haproxy: tools/haproxy_launcher.sh
 	@install -D $< $@

@@ -28,7 +28,7 @@ lib=$root/lib/keelson units=$root/lib/systemd/system man=$root/share/man complet
 zsh=$root/share/zsh/$([ "$prefix" = /usr ] && echo vendor-completions || echo site-functions)
 install -d "$root/bin" "$lib/images" "$lib/envtest" "$units/keelson-.service.d" "$man/man1" "$man/man8" "$completions" "$zsh"
 
-for program in keelson rsctl nodeagent-shim $components jepsen-{load,check,merge,plot,leaders,probe,hashes}; do
+for program in keelson rsctl nodeagent-{shim,pull} $components jepsen-{load,check,merge,plot,leaders,probe,hashes}; do
     install ${STRIP:+-s --strip-program="${toolchain}strip"} "$bin/$program" "$lib/$program.new"
     mv -f "$lib/$program.new" "$lib/$program" # a running program cannot be overwritten, but it can be replaced
 done

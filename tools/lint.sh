@@ -68,6 +68,7 @@ home 'yyjson\.h' 'common/encoding/json\.c'
 home 'openssl/' 'common/crypto/[a-z0-9_]+\.[ch]|tests/unit/common/crypto/pki_failure_test\.c'
 home 'yaml\.h' 'common/encoding/yaml\.c'
 home 'archive' 'nodeagent/host/image_tar\.c'
+home 'curl/' 'nodeagent/pull/transfer\.c'
 home 'sodium\.h' 'apiserver/encryption/secretbox\.c'
 home 'systemd/' 'nodeagent/host/host_linux_(logind|slices)\.c|tests/.*'
 home 'toml\+\+/' 'nodeagent/image/toml_json\.cc'
@@ -100,7 +101,7 @@ xargs -r grep -nF 'kube_delete(' <<<"$code" | grep -E '^(common|controllers|sche
     grep -vE '^(common/kube/client/(client|deletion)\.[ch]|controllers/engine/executor\.c|scheduler/loop/write\.h):' |
     complain "a deletion without struct kube_deletion: see docs/internals/deletions.md"
 xargs -r grep -nE '^#include <(sys/socket|netinet/in|sys/wait|sys/mount|sched|pthread)\.h>' <<<"$code" |
-    grep -vE '^(common/uv/|common/http/http_|nodeagent/host/host_linux|common/nft/nft_socket\.c|netproxy/services/conntrack\.c|tools/|tests/|jepsen/)' |
+    grep -vE '^(common/uv/|common/http/http_|nodeagent/host/host_linux|nodeagent/pull/|common/nft/nft_socket\.c|netproxy/services/conntrack\.c|tools/|tests/|jepsen/)' |
     complain "a system header outside the implementations of struct env"
 xargs -r grep -nwE 'TODO|FIXME|XXX' <<<"$code" | complain "unfinished"
 sources | xargs -r grep -nIE '/(work|farm)/|deb[i]an\.org|npm[j]s\.' | grep -v '^LICENSE:' | complain "a path of one machine, or a registry's host"

@@ -138,7 +138,7 @@ static void login_try(struct call *c)
 static void on_provided(struct credential_query *q)
 {
     struct call *c = container_of(q, struct call, credentials);
-    c->logins = registry_files_logins(c->doc, buf_slice(&q->keyring), &q->ref, NULL, c->rt->env->log);
+    c->logins = registry_files_logins(c->doc, q, &q->ref, NULL);
     c->keyring = arena_slice(&c->w.arena, buf_slice(&q->keyring));
     buf_release(&q->keyring);
     int rv = c->w.canceled ? err_set(&c->w.err, ERR_CANCELED, "canceled") : 0;

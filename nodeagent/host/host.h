@@ -46,9 +46,10 @@ int host_detach(const char *mount_point, struct err *reterr);
 bool host_unmount_top(const char *path);
 
 int host_mkdirs(const char *path, unsigned mode, struct err *reterr); /* with parents; existing is fine */
-/* A file that is in memory only and goes with its descriptor; programs that this one starts find it at the path. */
-int host_secret_file(struct slice content, char ret_path[64], int *ret_fd, struct err *reterr);
-void host_secret_file_close(int fd); /* -1 is fine */
+/* Returns a path to free, at which the program stays as it is now, even if an upgrade or a rollback replaces or removes it.
+ * For a missing program, that is `path`, and *ret_fd is -1. */
+char *host_program_hold(const char *path, int *ret_fd);
+void host_program_release(int fd); /* -1 is fine */
 /* file_replace, which a simulated node replaces. */
 int host_replace_file(const char *path, struct slice content, unsigned mode, enum file_durability durability, struct err *reterr);
 int host_write_file(const char *path, struct slice content, unsigned mode, struct err *reterr); /* FILE_VOLATILE */
@@ -259,7 +260,6 @@ int host_shim_main(int argc, char **argv);
  *                                 Fails and prints HOST_UNPACK_DAMAGED if FILE is a layout's blob whose name is not its SHA-256.
  *   unpack FILE FOLDER --alone    the same without the layers below; fails as soon as the result would depend on them
  *                                 FOLDER is gone if it fails, not if the agent ends, with which this ends, too
- *   verify FILE HEX               host_blob_matches
  *   sync-layers FOLDER…           syncs unpacked layers, and records that for host_layer_state
  *   with-agent PROGRAM …          that program, which ends with the agent
  *   await PID_FILE PROGRAM …      that program, and then the process that it has left in the file; exits as that process does

@@ -128,22 +128,13 @@ int host_write_file(const char *path, struct slice content, unsigned mode, struc
     return host_replace_file(path, content, mode, FILE_VOLATILE, reterr);
 }
 
-int host_secret_file(struct slice content, char ret_path[64], int *ret_fd, struct err *reterr)
+char *host_program_hold(const char *path, int *ret_fd)
 {
-    const int fd = memfd_create("credentials", MFD_CLOEXEC);
-    ret_path[0] = '\0';
-    *ret_fd = -1;
-    const int failure = fd < 0 ? errno : fd_write_all(fd, content);
-    if (failure != 0) {
-        host_secret_file_close(fd);
-        return err_set_errno(reterr, failure, "write an in-memory file");
-    }
-    (void)snprintf(ret_path, 64, "/proc/%d/fd/%d", (int)getpid(), fd);
-    *ret_fd = fd;
-    return 0;
+    *ret_fd = open(path, O_PATH | O_CLOEXEC);
+    return *ret_fd < 0 ? mem_strdup(path) : mem_printf("/proc/%d/fd/%d", (int)getpid(), *ret_fd);
 }
 
-void host_secret_file_close(int fd)
+void host_program_release(int fd)
 {
     if (fd >= 0)
         (void)close(fd);

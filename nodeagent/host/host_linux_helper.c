@@ -9,12 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/mem.h"
 #include "common/process/oom_score.h"
+#include "nodeagent/host/descriptors.h"
 #include "nodeagent/host/finished_pod.h"
 #include "nodeagent/host/host_expose.h"
 #include "nodeagent/host/host_volumes.h"
@@ -131,19 +131,6 @@ static int with_agent_main(int argc, char **argv)
     return 127;
 }
 
-/* limited BYTES PROGRAM …: like with-agent, but a write that would make a file larger fails. 0: no limit. */
-static int limited_main(int argc, char **argv)
-{
-    const rlim_t bytes = argc < 2 ? 0 : strtoull(argv[1], NULL, 10);
-    if (bytes > 0) {
-        (void)signal(SIGXFSZ, SIG_IGN);
-        (void)setrlimit(RLIMIT_FSIZE, &(struct rlimit){bytes, bytes}); /* it fails only if the limit is lower already */
-    }
-    return with_agent_main(argc - 1, argv + 1);
-}
-
-static int verify_main(int argc, char **argv) { return argc != 3 ? 2 : !host_blob_matches(argv[1], argv[2]); }
-
 /* --- await --- */
 
 static int exit_code_of(pid_t pid)
@@ -190,18 +177,17 @@ int host_helper_main(int argc, char **argv)
         {"clean", host_clean_main},
         {"trim-logs", host_trim_logs_main},
         {"unpack", host_unpack_main},
-        {"verify", verify_main},
         {"sync-layers", host_sync_layers_main},
         {"mount", host_mount_main},
         {"forward", host_forward_main},
         {"reclaim", host_reclaim_main},
         {"own", host_own_main},
         {"mounts-of", host_mounts_main},
+        {"descriptors", host_descriptors_main},
         {"measure", host_measure_main},
         {"inhibit", host_inhibit_main},
         {"stage", stage_main},
         {"with-agent", with_agent_main},
-        {"limited", limited_main},
         {"leave", host_leave_main},
         {"disk", host_disk_main},
         {"exec", host_exec_main},

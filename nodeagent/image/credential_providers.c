@@ -266,6 +266,8 @@ void credential_query_cancel(struct credential_query *q)
 
 void credential_query_explain(const struct credential_query *q, struct err *pull_error)
 {
+    if (q->ignored[0] != '\0')
+        credentials_note(pull_error, q->ignored);
     if (q->failed == NULL)
         return;
     char *note = mem_printf("the credential provider %.60s failed: see the node agent's log", q->failed);

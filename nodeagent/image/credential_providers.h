@@ -36,6 +36,7 @@ struct credential_query {
 
     struct buf keyring; /* a keyring of credentials.h, which the query extends; the caller fills and releases it */
     const char *failed; /* the name of a plugin that failed, or NULL; valid as long as `providers` */
+    char ignored[256];  /* names a file that registry_files_logins could not read, or is empty */
 
     size_t index;                        /* index of the current provider */
     struct json_doc *doc;                /* holds `identity` */

@@ -40,6 +40,8 @@ struct image_store {
     char architecture[32];
     bool insecure_registry;
     const char *registries_conf;
+    char *puller; /* a path of IMAGE_PULL_PROGRAM */
+    int puller_fd;
     unsigned pull_stall_ms;
     struct credential_providers *providers;
     struct fair_pool pulls; /* by namespace */
@@ -637,7 +639,7 @@ static void pull_start(struct job *j)
     (void)find(j); /* what is there by now need not be downloaded; what is damaged is replaced */
     j->pull = arena_alloc(&j->arena, sizeof *j->pull);
     *j->pull = (struct image_pull){.env = s->env,
-                                   .self = s->self,
+                                   .program = s->puller,
                                    .architecture = s->architecture,
                                    .layout = arena_printf(&j->arena, "%s/pulls/%llu", s->own, (unsigned long long)s->pull_count++),
                                    .insecure = s->insecure_registry,
@@ -885,6 +887,8 @@ int image_store_new(struct env *env, const struct image_store_options *o, struct
     s->layers = mem_printf("%s/layers", o->root);
     s->preloaded = mem_strdup(o->preloaded);
     s->self = mem_strdup(o->self);
+    SCOPED_TEXT char *beside = mem_printf("%.*s" IMAGE_PULL_PROGRAM, (int)(basename(o->self) - o->self), o->self);
+    s->puller = host_program_hold(o->puller == NULL ? beside : o->puller, &s->puller_fd);
     s->insecure_registry = o->insecure_registry;
     s->registries_conf = o->registries_conf;
     s->pull_stall_ms = o->pull_stall_ms == 0 ? IMAGE_PULL_STALL_MS : o->pull_stall_ms;
@@ -934,5 +938,7 @@ void image_store_free(struct image_store *s)
     mem_free(s->layers);
     mem_free(s->preloaded);
     mem_free(s->self);
+    mem_free(s->puller);
+    host_program_release(s->puller_fd);
     mem_free(s);
 }

@@ -34,6 +34,7 @@ struct image_store_options {
     const char *root;       /* the node's own folder: <root>/images, <root>/layers */
     const char *preloaded;  /* an OCI layout, or NULL */
     const char *self;       /* this program, for its helpers (host.h) */
+    const char *puller;     /* NULL: IMAGE_PULL_PROGRAM beside `self` */
     bool insecure_registry; /* pull over plain HTTP or with any certificate */
     const char *registries_conf; /* outlives the store; NULL: the host's */
     unsigned pull_stall_ms; /* 0: IMAGE_PULL_STALL_MS */

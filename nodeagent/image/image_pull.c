@@ -2,29 +2,24 @@
 #include "common/base.h"
 #include "nodeagent/image/image_pull.h"
 
-#include "common/map.h"
-#include "common/crypto/tls.h"
+#include <stdio.h>
+
 #include "common/transition.h"
+#include "nodeagent/host/host_volumes.h"
+#include "nodeagent/host/host.h"
 #include "nodeagent/image/credentials.h"
 #include "nodeagent/image/image_layout.h"
-#include "nodeagent/image/image_schema1.h"
 #include "nodeagent/image/registry_files.h"
-#include "nodeagent/host/host.h"
 
-#define LOOKS_PER_STALL 20
 #define LAYERS_CHECK_MS 50
-#define DOCKER_MANIFEST "application/vnd.docker.distribution.manifest.v2+json"
 
-static void attempt_failed(struct image_pull *p, const struct err *why);
-static void resolve(struct image_pull *p, const char *name);
-static void source_next(struct image_pull *p);
+static void attempt_start(struct image_pull *p);
 
 static void on_finished(struct deferred *d)
 {
     struct image_pull *p = container_of(d, struct image_pull, deferred);
     struct json_doc *doc = p->doc; /* `done` may free the pull */
-    registry_client_release(&p->client);
-    arena_clear(&p->arena);
+    buf_release(&p->job);
     buf_release(&p->query.keyring);
     if (p->err.code < 0)
         credential_query_explain(&p->query, &p->err);
@@ -38,84 +33,94 @@ static void finish(struct image_pull *p, int status)
     if (p->canceled)
         (void)err_set(&p->err, ERR_CANCELED, "the pull of image \"%s\" was canceled", p->ref->name);
     else if (status < 0)
-        (void)err_wrap(&p->err, p->stalled ? ERR_TIMEOUT : ERR_UNAVAILABLE, "failed to pull image \"%s\"",
+        (void)err_wrap(&p->err, status == ERR_TIMEOUT ? status : ERR_UNAVAILABLE, "failed to pull image \"%s\"",
                        p->ref->name);
     else
         p->err = (struct err){0};
 
     ASSERT(p->state != IMAGE_PULL_OVER);
     p->state = IMAGE_PULL_OVER;
-    loop_timer_stop(&p->env->loop, &p->timer);
     loop_timer_stop(&p->env->loop, &p->layers_timer);
     loop_defer(&p->env->loop, &p->deferred);
-}
-
-static void download_stop(struct image_pull *p)
-{
-    if (p->state == IMAGE_PULL_FETCH)
-        image_fetch_cancel(&p->fetch);
-    else
-        registry_request_cancel(&p->request);
 }
 
 /* The latest failure comes first, because the message may be cut. Those of the mirrors follow. */
 static void failure_add(struct image_pull *p, const struct err *why)
 {
     const struct err earlier = p->err;
-    const char *latest =
-        p->stalled ? arena_printf(&p->arena, "%s: no progress for %u s", p->source->ref.registry, p->stall_ms / 1000)
-                   : why->message;
-    if (strstr(earlier.message, latest) == NULL)
-        (void)err_set(&p->err, ERR_UNAVAILABLE, "%s%s%s", latest, earlier.code < 0 ? "; " : "", earlier.message);
+    if (strstr(earlier.message, why->message) == NULL)
+        (void)err_set(&p->err, ERR_UNAVAILABLE, "%s%s%s", why->message, earlier.code < 0 ? "; " : "", earlier.message);
 }
 
-/* --- progress --- */
-
-struct progress {
-    const char *directory;
-    uint64_t sum;
-};
-
-static void progress_add(void *arg, const char *name)
+static void source_next(struct image_pull *p, const struct err *why)
 {
-    struct progress *progress = arg;
-    struct host_stat st;
-    char *path = mem_printf("%s/%s", progress->directory, name);
-    if (host_stat(path, &st) == 0)
-        progress->sum += hash_bytes(slice_str(name)) + st.size_bytes;
-    mem_free(path);
+    if (p->canceled || p->source->next == NULL) {
+        finish(p, why->code);
+        return;
+    }
+
+    log_warn(p->env->log, "cannot pull from a mirror; trying the next source", "image=%s why=\"%s\"", p->ref->name,
+             why->message);
+    p->source = p->source->next;
+    p->login_index = 0;
+    attempt_start(p);
 }
 
-/* Each download is a temporary file of the layout. */
-static void on_look(struct timer *t)
+/* --- the pull's process --- */
+
+/* The program ends with the agent, so that it does not race with the next one. `resolved` may be NULL. */
+static void step_run(struct image_pull *p, const struct json *resolved,
+                     void (*done)(struct proc_run *run, int status, const struct proc_exit *exit))
 {
-    struct image_pull *p = container_of(t, struct image_pull, timer);
-    struct progress progress = {.directory = p->layout};
-    const uint64_t now_ms = clock_monotonic_ms(&p->env->clock);
-    (void)host_list(p->layout, progress_add, &progress, NULL); /* gone: no progress */
-    if (progress.sum != p->progress)
-        p->progress_at_ms = now_ms;
-    p->progress = progress.sum;
-    p->stalled = now_ms - p->progress_at_ms >= p->stall_ms;
-    if (p->stalled)
-        download_stop(p);
-    else
-        loop_timer_start(&p->env->loop, t, p->stall_ms / LOOKS_PER_STALL);
+    struct json *job = json_new_object(p->doc);
+    json_set_str(p->doc, job, "image", p->source->ref.canonical);
+    json_set_bool(p->doc, job, "insecure", p->insecure || p->source->insecure);
+    json_set_bool(p->doc, job, "plainHttp", p->source->is_plain);
+    json_set_bool(p->doc, job, "isLast", p->source->next == NULL);
+    json_set_str(p->doc, job, "layout", p->layout);
+    json_set_int(p->doc, job, "stallMs", p->stall_ms);
+    json_set_str(p->doc, job, "architecture", p->architecture);
+    json_set_str(p->doc, job, "knownDigest", p->known_digest);
+    if (p->login_index < json_size(p->logins))
+        json_set(p->doc, job, "login", json_copy(p->doc, json_element(p->logins, p->login_index)));
+    if (resolved != NULL)
+        json_set(p->doc, job, "resolved", json_copy(p->doc, resolved));
+    buf_reset(&p->job);
+    json_print(job, &p->job);
+
+    const char *argv[ARRAY_LEN(p->argv)] = {HOST_RUNNING_PROGRAM, "with-agent", p->program, "pull"};
+    memcpy(p->argv, argv, sizeof argv);
+    p->run =
+        (struct proc_run){.argv = p->argv, .input = buf_slice(&p->job), .stdout_fd = -1, .stderr_fd = -1, .done = done};
+    proc_run(&p->env->proc, &p->run);
 }
 
-static void progress_watch(struct image_pull *p)
+/* `*ret` stays NULL if the program did not get as far as a result. */
+static int result_read(struct image_pull *p, int status, const struct proc_exit *exit, struct json **ret,
+                       struct err *reterr)
 {
-    p->stalled = false;
-    p->progress_at_ms = clock_monotonic_ms(&p->env->clock);
-    loop_timer_start(&p->env->loop, &p->timer, p->stall_ms / LOOKS_PER_STALL);
+    SCOPED(buf_release) struct buf output = p->run.output;
+    SCOPED(buf_release) struct buf errors = p->run.errors;
+    struct slice rest = buf_slice(&errors);
+    const struct slice line = slice_cut(&rest, '\n');
+    if (p->canceled)
+        return err_set(reterr, ERR_CANCELED, "canceled");
+    if (status < 0)
+        return err_set(reterr, ERR_IO, "%s", p->run.err.message);
+    if (json_parse(p->doc, buf_slice(&output), ret, NULL) < 0)
+        return err_set(reterr, ERR_IO, IMAGE_PULL_PROGRAM " ended with code %d and signal %d: %.*s", exit->code,
+                       exit->signal, SLICE_ARGS(line));
+
+    const int code = (int)json_int_at(*ret, "code", 0);
+    return code == 0 ? 0 : err_set(reterr, code, "%s", json_string_at(*ret, "error").data);
 }
 
 /* --- FETCH --- */
 
 static void layers_report(struct image_pull *p, void (*report)(struct image_pull *p, const char *layer))
 {
-    for (struct json_iterator at = json_iterate(json_get(p->manifest, "layers")); json_next(&at);)
-        if (image_digest_valid(image_layout_digest(at.value)))
+    for (struct json_iterator at = json_iterate(p->blobs); json_next(&at);)
+        if (at.position > 1) /* the first is the configuration */
             report(p, image_layout_digest(at.value).data + strlen("sha256:"));
 }
 
@@ -127,238 +132,80 @@ static void on_layers_check(struct timer *t)
 }
 
 /* A mirror may have a manifest without its blobs. */
-static void on_fetched(struct image_fetch *f, int status)
+static void on_fetched(struct proc_run *run, int status, const struct proc_exit *exit)
 {
-    struct image_pull *p = container_of(f, struct image_pull, fetch);
-    if (status < 0)
-        failure_add(p, &f->err);
-    if (status == 0 || status == ERR_NO_SPACE || p->canceled || p->source->next == NULL) {
-        finish(p, status);
+    struct image_pull *p = container_of(run, struct image_pull, run);
+    struct json *result = NULL;
+    struct err why;
+    const int rv = result_read(p, status, exit, &result, &why);
+    if (rv < 0)
+        failure_add(p, &why);
+    if (rv == 0 || rv == ERR_NO_SPACE || p->canceled || p->source->next == NULL) {
+        finish(p, rv);
         return;
     }
 
     layers_report(p, p->on_layer); /* while `proofs` are those of this source */
     loop_timer_stop(&p->env->loop, &p->layers_timer);
     p->abandoned_fetches++;
-    source_next(p);
+    source_next(p, &why);
 }
 
-static void fetch(struct image_pull *p)
+static void fetch(struct image_pull *p, const struct json *resolved)
 {
     TRANSITION(p->state, FROM(IMAGE_PULL_RESOLVE), IMAGE_PULL_FETCH);
+    p->blobs = json_get(resolved, "blobs");
     layers_report(p, p->on_needed);
     loop_timer_start(&p->env->loop, &p->layers_timer, LAYERS_CHECK_MS);
-    progress_watch(p);
-
-    p->fetch = (struct image_fetch){.client = &p->client,
-                                    .layout = p->layout,
-                                    .manifest = p->manifest,
-                                    .arena = &p->arena,
-                                    .attempt = p->abandoned_fetches,
-                                    .done = on_fetched};
-    image_fetch_start(&p->fetch);
+    step_run(p, resolved, on_fetched);
 }
 
 /* --- RESOLVE --- */
 
-static const char *digest_of(struct image_pull *p, struct slice text)
+static void on_resolved(struct proc_run *run, int status, const struct proc_exit *exit)
 {
-    char hex[TLS_SHA256_TEXT];
-    tls_sha256_text(text, hex);
-    return arena_printf(&p->arena, "sha256:%s", hex);
-}
-
-static int blob_write(struct image_pull *p, struct slice text, struct json *descriptor, struct err *reterr)
-{
-    const char *digest = digest_of(p, text);
-    json_set_str(p->doc, descriptor, "digest", digest);
-    json_set_int(p->doc, descriptor, "size", (int64_t)text.size);
-    return host_write_file(arena_printf(&p->arena, "%s/blobs/sha256/%s", p->layout, digest + strlen("sha256:")), text,
-                           0644, reterr);
-}
-
-static bool has_schema1(const struct image_pull *p) { return json_int_at(p->manifest, "schemaVersion", 0) == 1; }
-
-static int manifest_read(struct image_pull *p, struct buf *text, struct err *reterr)
-{
-    int rv = host_read_file(p->request.output, 0, IMAGE_JSON_BYTES_MAX, text, reterr);
-    if (rv == 0)
-        rv = json_parse(p->doc, buf_slice(text), &p->manifest, reterr);
-    if (rv == 0 && has_schema1(p)) {
-        image_schema1_strip(p->doc, p->manifest, text);
-        rv = json_parse(p->doc, buf_slice(text), &p->manifest, reterr);
+    struct image_pull *p = container_of(run, struct image_pull, run);
+    struct json *result = NULL;
+    struct err why;
+    if (result_read(p, status, exit, &result, &why) < 0) {
+        failure_add(p, &why);
+        if (why.code != ERR_TIMEOUT && json_bool_at(result, "responded", false) &&
+            ++p->login_index < json_size(p->logins))
+            attempt_start(p);
+        else
+            source_next(p, &why);
+        return;
     }
-    if (rv < 0)
-        return err_wrap(reterr, rv, "the manifest from %s", p->source->ref.registry);
 
-    const char *wanted = p->request.name, *digest = digest_of(p, buf_slice(text));
-    if (image_digest_valid(slice_str(wanted)) && strcmp(wanted, digest) != 0)
-        return err_set(reterr, ERR_CORRUPT, "the manifest does not match the digest %s", wanted);
-    if (p->depth == 0) {
-        memcpy(p->digest, digest, sizeof p->digest);
-        p->unchanged = strcmp(digest, p->known_digest) == 0;
-    }
-    return 0;
-}
-
-static int manifest_convert(struct image_pull *p, struct buf *text, struct err *reterr)
-{
-    buf_reset(text);
-    p->manifest = image_schema1_convert(p->doc, p->manifest, text);
-    if (p->manifest == NULL)
-        return err_set(reterr, ERR_CORRUPT, "the manifest of schema 1 is invalid");
-
-    const int rv = blob_write(p, buf_slice(text), json_ensure_object(p->doc, p->manifest, "config"), reterr);
-    buf_reset(text);
-    json_print(p->manifest, text);
-    return rv;
-}
-
-/* The size limits a download. containerd refuses a blob without one, too. */
-static int sizes_check(const struct json *manifest, struct err *reterr)
-{
-    bool has_sizes = json_int_at(manifest, "config.size", 0) > 0;
-    for (struct json_iterator at = json_iterate(json_get(manifest, "layers")); json_next(&at);)
-        has_sizes &= json_int_at(at.value, "size", 0) > 0;
-    return has_sizes ? 0 : err_set(reterr, ERR_CORRUPT, "the manifest names a blob without a size");
-}
-
-static int manifest_store(struct image_pull *p, struct buf *text, struct err *reterr)
-{
-    const int rv = has_schema1(p) ? manifest_convert(p, text, reterr) : sizes_check(p->manifest, reterr);
-    if (rv < 0)
-        return rv;
-    const size_t count = json_size(json_get(p->manifest, "layers"));
-    if (count == 0 || count > IMAGE_LAYERS_MAX)
-        return err_set(reterr, ERR_CORRUPT, "it has %zu layers: at least one and at most %d layers are supported",
-                       count, IMAGE_LAYERS_MAX);
-
-    struct json *entry = json_new_object(p->doc);
-    const bool is_docker = slice_is(json_string_at(p->manifest, "mediaType"), DOCKER_MANIFEST);
-    json_set_str(p->doc, entry, "mediaType",
-                 is_docker ? DOCKER_MANIFEST : "application/vnd.oci.image.manifest.v1+json");
-    p->entry = entry;
-    return blob_write(p, buf_slice(text), entry, reterr);
-}
-
-/* Chooses as an import does. */
-static int descend(struct image_pull *p, struct err *reterr)
-{
-    const struct slice digest = image_layout_digest(image_index_platform(p->manifest, p->architecture));
-    if (!image_digest_valid(digest))
-        return err_set(reterr, ERR_FORMAT, "no match for platform linux/%s in the image's index", p->architecture);
-    if (++p->depth == IMAGE_INDEX_DEPTH_MAX)
-        return err_set(reterr, ERR_CORRUPT, "its indexes are nested too deeply");
-
-    resolve(p, digest.data);
-    return 0;
-}
-
-static void on_resolved(struct registry_request *r, int status)
-{
-    struct image_pull *p = container_of(r, struct image_pull, request);
-    struct buf text = {0};
-    struct err why = r->err;
-    int rv = status < 0 ? status : manifest_read(p, &text, &why);
-
-    if (rv == 0 && p->unchanged)
-        finish(p, 0);
-    else if (rv == 0 && json_get(p->manifest, "manifests") != NULL)
-        rv = descend(p, &why);
-    else if (rv == 0 && (rv = manifest_store(p, &text, &why)) == 0)
-        fetch(p);
-
-    buf_release(&text);
-    if (rv < 0)
-        attempt_failed(p, &why);
-}
-
-static void resolve(struct image_pull *p, const char *name)
-{
-    TRANSITION(p->state, FROM(IMAGE_PULL_HEAD, IMAGE_PULL_RESOLVE), IMAGE_PULL_RESOLVE);
-    p->request = (struct registry_request){.client = &p->client,
-                                           .name = name,
-                                           .output = arena_printf(&p->arena, "%s/manifest", p->layout),
-                                           .bytes_max = IMAGE_JSON_BYTES_MAX,
-                                           .done = on_resolved};
-    registry_request_start(&p->request);
-}
-
-/* --- HEAD --- */
-
-/* Some registries do not implement HEAD, and only GET returns the reason for an error. */
-static void on_head(struct registry_request *r, int status)
-{
-    struct image_pull *p = container_of(r, struct image_pull, request);
-    memcpy(p->digest, r->digest, sizeof p->digest);
-    p->unchanged = status == 0 && strcmp(p->digest, p->known_digest) == 0;
-
+    (void)snprintf(p->digest, sizeof p->digest, "%s", json_string_at(result, "digest").data);
+    p->entry = json_get(result, "entry");
+    p->unchanged = p->entry == NULL;
     if (p->unchanged)
         finish(p, 0);
-    else if (status == ERR_CANCELED || !p->client.has_responded)
-        attempt_failed(p, &r->err);
     else
-        resolve(p, r->name);
+        fetch(p, result);
 }
-
-/* --- sources and logins --- */
 
 static void attempt_start(struct image_pull *p)
 {
     const struct image_ref *ref = &p->source->ref;
-    struct err why;
-    p->state = IMAGE_PULL_HEAD;
-    p->depth = 0;
-    progress_watch(p);
-
+    p->state = IMAGE_PULL_RESOLVE;
     if (p->login_index == 0) /* a mirror gets only those for its own name */
-        p->logins = registry_files_logins(p->doc, buf_slice(&p->query.keyring), ref, &p->rules, p->env->log);
-    registry_client_release(&p->client);
-    p->client = (struct registry_client){.env = p->env,
-                                         .self = p->self,
-                                         .doc = p->doc,
-                                         .ref = ref,
-                                         .insecure = p->insecure || p->source->insecure,
-                                         .login = json_element(p->logins, p->login_index)};
-    p->proofs = credentials_proofs_of(p->doc, buf_slice(&p->query.keyring), ref, p->client.login);
-    p->request = (struct registry_request){
-        .client = &p->client, .name = ref->canonical + strlen(ref->repository) + 1, .done = on_head};
-
-    if (registry_client_init(&p->client, &why) < 0)
-        attempt_failed(p, &why);
-    else if (p->known_digest[0] == '\0')
-        resolve(p, p->request.name);
-    else
-        registry_request_start(&p->request);
-}
-
-static void source_next(struct image_pull *p)
-{
-    p->source = p->source->next;
-    p->login_index = 0;
-    if (p->canceled || p->source == NULL)
-        finish(p, ERR_UNAVAILABLE);
-    else
-        attempt_start(p);
-}
-
-static void attempt_failed(struct image_pull *p, const struct err *why)
-{
-    failure_add(p, why);
-    if (p->canceled || p->stalled || !p->client.has_responded || ++p->login_index >= json_size(p->logins))
-        source_next(p);
-    else
-        attempt_start(p);
+        p->logins = registry_files_logins(p->doc, &p->query, ref, &p->rules);
+    p->proofs =
+        credentials_proofs_of(p->doc, buf_slice(&p->query.keyring), ref, json_element(p->logins, p->login_index));
+    step_run(p, NULL, on_resolved);
 }
 
 static void on_provided(struct credential_query *q)
 {
     struct image_pull *p = container_of(q, struct image_pull, query);
+    SCOPED_TEXT char *blobs = mem_printf("%s/blobs/sha256", p->layout);
     int rv = p->canceled ? ERR_CANCELED : registry_files_rules(p->registries_conf, &p->rules, &p->err);
     if (rv == 0)
         rv = registry_rules_sources(&p->rules, p->ref, &p->source, &p->err);
     if (rv == 0)
-        rv = host_mkdirs(arena_printf(&p->arena, "%s/blobs/sha256", p->layout), 0700, &p->err);
+        rv = host_mkdirs(blobs, 0700, &p->err);
 
     if (rv < 0)
         finish(p, rv);
@@ -368,9 +215,7 @@ static void on_provided(struct credential_query *q)
 
 void image_pull_start(struct image_pull *p)
 {
-    ASSERT(p->stall_ms >= LOOKS_PER_STALL);
     p->rules.doc = p->doc = json_doc_new();
-    timer_init(&p->timer, on_look);
     timer_init(&p->layers_timer, on_layers_check);
     deferred_init(&p->deferred, on_finished);
     p->state = IMAGE_PULL_PROVIDERS;
@@ -385,5 +230,5 @@ void image_pull_cancel(struct image_pull *p)
     if (p->state == IMAGE_PULL_PROVIDERS)
         credential_query_cancel(&p->query);
     else if (p->state != IMAGE_PULL_OVER)
-        download_stop(p);
+        proc_run_kill(&p->env->proc, &p->run);
 }

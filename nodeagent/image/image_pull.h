@@ -1,30 +1,31 @@
 /* One pull of one image. image.c starts it and adds the result to the node's layout.
  *
- *   PROVIDERS ──▶ HEAD, if the node has a copy ──other digest──▶ RESOLVE ──other digest──▶ FETCH ──▶ OVER
+ *   PROVIDERS ──▶ RESOLVE ──a digest that the node lacks──▶ FETCH ──▶ OVER
  *
- * HEAD and RESOLVE are tried with each login of each mirror, and then of the registry, until one succeeds. With the
- * same digest, the pull ends there. RESOLVE downloads the manifest, and is repeated for each level of an index.
- * Registries count those downloads for their rate limits, but not HEAD. After a failed FETCH, the next mirror or the
- * registry is tried. */
+ * RESOLVE and FETCH are each a run of IMAGE_PULL_PROGRAM (pull/pull.h). RESOLVE is tried with each login of each
+ * mirror, and then of the registry, until one succeeds. After a failed FETCH, the next mirror or the registry is
+ * tried. */
 #ifndef NODEAGENT_IMAGE_IMAGE_PULL_H
 #define NODEAGENT_IMAGE_IMAGE_PULL_H
 
 #include "common/base.h"
 #include "common/env/env.h"
 #include "nodeagent/image/credential_providers.h"
-#include "nodeagent/image/image_fetch.h"
+#include "nodeagent/image/registry_rules.h"
 
-enum image_pull_state { IMAGE_PULL_PROVIDERS, IMAGE_PULL_HEAD, IMAGE_PULL_RESOLVE, IMAGE_PULL_FETCH, IMAGE_PULL_OVER };
+#define IMAGE_PULL_PROGRAM "nodeagent-pull" /* beside the agent's */
+
+enum image_pull_state { IMAGE_PULL_PROVIDERS, IMAGE_PULL_RESOLVE, IMAGE_PULL_FETCH, IMAGE_PULL_OVER };
 
 /* The caller embeds it, sets the first group of fields and zeroes the rest. They are borrowed until `done`. */
 struct image_pull {
     struct env *env;
-    const char *self; /* the agent's executable, for helpers (host.h) */
+    const char *program; /* a path of IMAGE_PULL_PROGRAM */
     const char *architecture;
     const char *layout; /* a new directory: gets the blobs */
     bool insecure;
     const char *registries_conf; /* NULL: the host's */
-    unsigned stall_ms;           /* the pull fails after this long without progress */
+    unsigned stall_ms;           /* a transfer fails after this long without progress */
     const struct image_ref *ref;
     struct slice credentials;               /* a keyring of credentials.h */
     struct credential_providers *providers; /* NULL: none */
@@ -48,19 +49,16 @@ struct image_pull {
     struct credential_query query;
     struct registry_rules rules;
     struct registry_source *source;
-    struct registry_client client;
-    struct registry_request request;
-    struct image_fetch fetch;
-    struct json *manifest; /* the last that RESOLVE returned */
-    unsigned depth;        /* indexes above that */
-    struct arena arena;
+    struct proc_run run;
+    const char *argv[5];
+    struct buf job;
+    const struct json *blobs; /* from RESOLVE */
     struct json_doc *doc;
     struct json *logins;
     size_t login_index;
-    struct timer timer, layers_timer;
+    struct timer layers_timer;
     struct deferred deferred;
-    uint64_t progress, progress_at_ms;
-    bool canceled, stalled;
+    bool canceled;
 };
 
 void image_pull_start(struct image_pull *p);

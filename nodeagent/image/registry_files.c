@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "nodeagent/image/registry_files.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/kube/fields.h"
@@ -100,7 +101,7 @@ static int ca_append(const char *path, void *out, struct err *reterr)
     return is_absent(path) ? 0 : file_append(path, out, reterr); /* packages leave dangling links here */
 }
 
-/* curl takes only one client certificate. */
+/* libcurl takes only one client certificate. */
 static int client_append(const char *path, void *out, struct err *reterr)
 {
     if (((struct buf *)out)->size > 0)
@@ -136,7 +137,7 @@ struct search {
     struct json_doc *doc;
     const struct image_ref *ref;
     bool runs_helpers;
-    struct log *log;
+    struct credential_query *query;
     struct json *logins;
 };
 
@@ -144,8 +145,11 @@ static void logins_read(struct search *s, const char *path)
 {
     struct json *file = NULL;
     struct err why;
-    if (!is_absent(path) && host_json_read(path, FILE_BYTES_MAX, s->doc, &file, &why) < 0)
-        log_warn(s->log, "ignoring a file of registry logins", "file=%s why=\"%s\"", path, why.message);
+    if (!is_absent(path) && host_json_read(path, FILE_BYTES_MAX, s->doc, &file, &why) < 0) {
+        log_warn(s->query->env->log, "ignoring a file of registry logins", "file=%s why=\"%s\"", path, why.message);
+        (void)snprintf(s->query->ignored, sizeof s->query->ignored, "the node's %.100s is ignored: %.100s", path,
+                       why.message);
+    }
 
     const struct json *helper = json_get(json_get(file, "credHelpers"), s->ref->registry);
     if (s->runs_helpers && json_type(helper) == JSON_STRING) {
@@ -183,10 +187,11 @@ static void user_logins_add(struct search *s)
     arena_clear(&a);
 }
 
-struct json *registry_files_logins(struct json_doc *d, struct slice keyring, const struct image_ref *ref,
-                                   const struct registry_rules *rules, struct log *log)
+struct json *registry_files_logins(struct json_doc *d, struct credential_query *q, const struct image_ref *ref,
+                                   const struct registry_rules *rules)
 {
-    struct search s = {d, ref, rules != NULL, log, credentials_lookup(d, keyring, ref)};
+    const struct slice keyring = buf_slice(&q->keyring);
+    struct search s = {d, ref, rules != NULL, q, credentials_lookup(d, keyring, ref)};
     const struct json *helpers = rules == NULL ? NULL : rules->helpers;
     const bool had_none = json_size(s.logins) == 0;
     if ((helpers == NULL || json_has(helpers, REGISTRY_AUTH_FILES)) && !credentials_has_node_file(keyring))

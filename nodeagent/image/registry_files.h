@@ -5,7 +5,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
-#include "common/env/env.h"
+#include "nodeagent/image/credential_providers.h"
 #include "nodeagent/image/registry_rules.h"
 
 /* containers-registries.conf(5) with its drop-in files. `path` replaces the main file, unless it is NULL. */
@@ -17,8 +17,9 @@ int registry_files_certificates(const char *registry, struct buf *cas, struct bu
 
 /* Returns the logins to try: those of credentials_lookup, and then those of the agent's user in
  * containers-auth.json(5), unless the node has a config.json. An empty object means no login. A string is the name of
- * a credential helper, and occurs only with `rules`, which may be NULL. A damaged file is logged and skipped. */
-struct json *registry_files_logins(struct json_doc *d, struct slice keyring, const struct image_ref *ref,
-                                   const struct registry_rules *rules, struct log *log);
+ * a credential helper, and occurs only with `rules`, which may be NULL. A damaged file is logged, noted in `q`
+ * and skipped. */
+struct json *registry_files_logins(struct json_doc *d, struct credential_query *q, const struct image_ref *ref,
+                                   const struct registry_rules *rules);
 
 #endif

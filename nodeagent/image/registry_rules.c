@@ -185,6 +185,7 @@ int registry_rules_sources(const struct registry_rules *r, const struct image_re
 
         struct registry_source *source = json_doc_alloc(r->doc, sizeof *source);
         *source = (struct registry_source){.ref = *ref, .insecure = json_bool_at(place, "insecure", false)};
+        source->is_plain = source->insecure && json_bool_at(place, "plain-http", false);
         const int rv = relocate(&source->ref, prefix_of(table), place_of(place, "location"), reterr);
         if (rv < 0)
             return rv;

@@ -19,6 +19,7 @@ struct registry_rules {
 struct registry_source {
     struct image_ref ref;
     bool insecure;
+    bool is_plain; /* it has only HTTP: "plain-http", which is keelson's own key for a mirror's scheme */
     struct registry_source *next;
 };
 

@@ -114,8 +114,7 @@ static void record(struct stats *s, const char *meter, struct usage_entry *e, st
     }
 }
 
-/* cgroup v1 has it only for the whole node. */
-static void read_pressure(const char *path, struct usage_entry *e)
+void stats_read_pressure(const char *path, struct usage_entry *e)
 {
     static const char *const of_node[USAGE_RESOURCES] = {"/proc/pressure/cpu", "/proc/pressure/memory",
                                                          "/proc/pressure/io"};
@@ -158,7 +157,7 @@ static bool measure(struct stats *s, const char *path, struct usage_entry *e, st
     if (read && ret != NULL)
         e->swap = read_swap(path);
     if (read && ret != NULL && ret->wants_pressure)
-        read_pressure(path, e);
+        stats_read_pressure(path, e);
     if (read)
         record(s, path, e, ret);
     else if (ret != NULL)
@@ -213,7 +212,7 @@ void stats_measure_system(struct stats *s, struct usage_report *ret)
     if (ret != NULL)
         pods.swap = read_swap(path);
     if (ret != NULL && ret->wants_pressure)
-        read_pressure(path, &pods);
+        stats_read_pressure(path, &pods);
     if (read_cgroup(path, &pods.reading))
         record(s, path, &pods, ret);
     mem_free(path);

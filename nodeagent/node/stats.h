@@ -29,4 +29,7 @@ bool stats_count_processes(const char *cgroup, struct buf *text, uint64_t *ret);
 bool stats_read_network(const struct nodeagent *a, const struct pod *p, struct buf *text);
 void stats_print_metrics(struct stats *s, struct buf *out); /* covers PVCs and the agent's certificates */
 
+/* Sets `pressure` for a cgroup, or with "" for the node. cgroup v1 has it only for the node. */
+void stats_read_pressure(const char *path, struct usage_entry *e);
+
 #endif

@@ -14,6 +14,7 @@
 #include "nodeagent/runtime/oci_spec.h"
 #include "nodeagent/node/disk_stats.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/host_volumes.h"
 #include "nodeagent/node/pod_walk.h"
 
 enum figure {
@@ -57,61 +58,166 @@ enum figure {
     CPU_SHARES,
     MEMORY_MAPPED,
     MEMORY_LIMIT_HITS,
+    CREATED_MS,
+    CPU_BURSTS,
+    CPU_BURST_NS,
+    MEMORY_KERNEL,
+    MEMORY_ACTIVE_FILE,
+    MEMORY_INACTIVE_FILE,
+    MEMORY_DIRTY,
+    MEMORY_WRITEBACK,
+    PAGES_SCANNED,
+    PAGES_RECLAIMED,
+    FILE_REFAULTS,
+    ANON_REFAULTS,
+    MEMORY_HIGH_EVENTS,
+    MEMORY_MAX_EVENTS,
+    FAULTS,
+    ALL_FAULTS,
+    MAJOR_FAULTS,
+    ALL_MAJOR_FAULTS,
+    SWAP_LIMIT,
+    MEMORY_RESERVATION,
+    DESCRIPTORS,
+    SOCKETS,
+    DESCRIPTORS_MAX,
+    DEVICE_READ_BYTES,
+    DEVICE_WRITTEN_BYTES,
+    FS_READS_MERGED,
+    FS_SECTORS_READ,
+    FS_READ_MS,
+    FS_WRITES_MERGED,
+    FS_SECTORS_WRITTEN,
+    FS_WRITE_MS,
+    FS_IN_PROGRESS,
+    FS_BUSY_MS,
+    FS_WEIGHTED_MS,
+    CPU_WAITING_US,
+    CPU_STALLED_US,
+    MEMORY_WAITING_US,
+    MEMORY_STALLED_US,
+    IO_WAITING_US,
+    IO_STALLED_US,
     FIGURES
 };
 
-#define DEVICES_MAX 16   /* devices per container */
-#define TICK_US 10000    /* the unit of cpuacct.stat */
-#define PERIOD_US 100000 /* as in the runtime's configuration (oci_spec.c) */
+#define TABLE_BYTES_MAX (4 * 1024 * 1024)
+#define COUNT_TIMEOUT_MS 5000
+#define UNLIMITED (1ULL << 62) /* cgroup v1 has no "max" */
+#define DEVICES_MAX 16         /* devices per container */
+#define TICK_US 10000          /* the unit of cpuacct.stat */
+#define PERIOD_US 100000       /* as in the runtime's configuration (oci_spec.c) */
 
 static const struct {
     const char *name, *help; /* the name after "container_" */
     unsigned divisor;        /* converts a value to seconds; 0: no conversion */
+    const char *labels;      /* further ones; figures with the same name are adjacent */
 } families[FIGURES] = {
-    [CPU_NS] = {"cpu_usage_seconds_total", "Cumulative cpu time consumed", 1000000000},
-    [CPU_PERIODS] = {"cpu_cfs_periods_total", "Number of elapsed enforcement period intervals", 0},
-    [CPU_THROTTLED_PERIODS] = {"cpu_cfs_throttled_periods_total", "Number of throttled period intervals", 0},
-    [CPU_THROTTLED_NS] = {"cpu_cfs_throttled_seconds_total", "Time that the container was throttled", 1000000000},
-    [MEMORY_USAGE] = {"memory_usage_bytes", "Memory in use, regardless of when it was accessed", 0},
-    [MEMORY_WORKING_SET] = {"memory_working_set_bytes", "Current working set", 0},
-    [MEMORY_RSS] = {"memory_rss", "Size of RSS", 0},
-    [MEMORY_CACHE] = {"memory_cache", "Number of bytes of page cache memory", 0},
-    [MEMORY_LIMIT] = {"spec_memory_limit_bytes", "Memory limit for the container, 0 where there is none", 0},
-    [CPU_QUOTA] = {"spec_cpu_quota", "CPU quota of the container", 0},
-    [CPU_PERIOD] = {"spec_cpu_period", "CPU period of the container", 0},
-    [START_MS] = {"start_time_seconds", "Start time of the container since unix epoch", 1000},
-    [RECEIVED_BYTES] = {"network_receive_bytes_total", "Bytes received", 0},
-    [RECEIVED_PACKETS] = {"network_receive_packets_total", "Packets received", 0},
-    [RECEIVE_ERRORS] = {"network_receive_errors_total", "Errors while receiving", 0},
-    [RECEIVE_DROPPED] = {"network_receive_packets_dropped_total", "Packets dropped while receiving", 0},
-    [SENT_BYTES] = {"network_transmit_bytes_total", "Bytes transmitted", 0},
-    [SENT_PACKETS] = {"network_transmit_packets_total", "Packets transmitted", 0},
-    [SEND_ERRORS] = {"network_transmit_errors_total", "Errors while transmitting", 0},
-    [SEND_DROPPED] = {"network_transmit_packets_dropped_total", "Packets dropped while transmitting", 0},
-    [MEMORY_SWAP] = {"memory_swap", "Bytes of swap in use", 0},
-    [FS_USED] = {"fs_usage_bytes", "Bytes in the container's writable layer", 0},
-    [FS_LIMIT] = {"fs_limit_bytes", "Size of the filesystem of the agent's directory", 0},
-    [FS_INODES_FREE] = {"fs_inodes_free", "Free inodes of that filesystem", 0},
-    [FS_INODES] = {"fs_inodes_total", "Inodes of that filesystem", 0},
-    [FS_READ_BYTES] = {"fs_reads_bytes_total", "Bytes read from the device", 0},
-    [FS_WRITTEN_BYTES] = {"fs_writes_bytes_total", "Bytes written to the device", 0},
-    [FS_READS] = {"fs_reads_total", "Completed reads of the device", 0},
-    [FS_WRITES] = {"fs_writes_total", "Completed writes to the device", 0},
-    [LAST_SEEN_MS] = {"last_seen", "Time at which the container was last seen", 1000},
-    [MEMORY_PEAK] = {"memory_max_usage_bytes", "Highest memory usage so far", 0},
-    [OOM_KILLS] = {"oom_events_total", "Processes that were killed for lack of memory", 0},
-    [THREADS] = {"threads", "Threads in the container", 0},
-    [THREADS_MAX] = {"threads_max", "Thread limit of the container, 0 where there is none", 0},
-    [PROCESSES] = {"processes", "Processes in the container", 0},
-    [CPU_USER_US] = {"cpu_user_seconds_total", "Cumulative cpu time consumed in user mode", 1000000},
-    [CPU_SYSTEM_US] = {"cpu_system_seconds_total", "Cumulative cpu time consumed in the kernel", 1000000},
-    [CPU_SHARES] = {"spec_cpu_shares", "CPU shares of the container", 0},
-    [MEMORY_MAPPED] = {"memory_mapped_file", "Bytes of mapped files", 0},
-    [MEMORY_LIMIT_HITS] = {"memory_failcnt", "Number of times that the memory usage reached the limit", 0},
+    [CPU_NS] = {"cpu_usage_seconds_total", .help = "Cumulative cpu time consumed", .divisor = 1000000000,
+                .labels = ",cpu=\"total\""},
+    [CPU_PERIODS] = {"cpu_cfs_periods_total", .help = "Number of elapsed enforcement period intervals"},
+    [CPU_THROTTLED_PERIODS] = {"cpu_cfs_throttled_periods_total", .help = "Number of throttled period intervals"},
+    [CPU_THROTTLED_NS] = {"cpu_cfs_throttled_seconds_total", .help = "Time that the container was throttled",
+                          .divisor = 1000000000},
+    [MEMORY_USAGE] = {"memory_usage_bytes", .help = "Memory in use, regardless of when it was accessed"},
+    [MEMORY_WORKING_SET] = {"memory_working_set_bytes", .help = "Current working set"},
+    [MEMORY_RSS] = {"memory_rss", .help = "Size of RSS"},
+    [MEMORY_CACHE] = {"memory_cache", .help = "Number of bytes of page cache memory"},
+    [MEMORY_LIMIT] = {"spec_memory_limit_bytes", .help = "Memory limit for the container, 0 where there is none"},
+    [CPU_QUOTA] = {"spec_cpu_quota", .help = "CPU quota of the container"},
+    [CPU_PERIOD] = {"spec_cpu_period", .help = "CPU period of the container"},
+    [START_MS] = {"start_time_seconds", .help = "Start time of the container since unix epoch", .divisor = 1000},
+    [RECEIVED_BYTES] = {"network_receive_bytes_total", .help = "Bytes received"},
+    [RECEIVED_PACKETS] = {"network_receive_packets_total", .help = "Packets received"},
+    [RECEIVE_ERRORS] = {"network_receive_errors_total", .help = "Errors while receiving"},
+    [RECEIVE_DROPPED] = {"network_receive_packets_dropped_total", .help = "Packets dropped while receiving"},
+    [SENT_BYTES] = {"network_transmit_bytes_total", .help = "Bytes transmitted"},
+    [SENT_PACKETS] = {"network_transmit_packets_total", .help = "Packets transmitted"},
+    [SEND_ERRORS] = {"network_transmit_errors_total", .help = "Errors while transmitting"},
+    [SEND_DROPPED] = {"network_transmit_packets_dropped_total", .help = "Packets dropped while transmitting"},
+    [MEMORY_SWAP] = {"memory_swap", .help = "Bytes of swap in use"},
+    [FS_USED] = {"fs_usage_bytes", .help = "Bytes in the container's writable layer"},
+    [FS_LIMIT] = {"fs_limit_bytes", .help = "Size of the filesystem of the agent's directory"},
+    [FS_INODES_FREE] = {"fs_inodes_free", .help = "Free inodes of that filesystem"},
+    [FS_INODES] = {"fs_inodes_total", .help = "Inodes of that filesystem"},
+    [FS_READ_BYTES] = {"fs_reads_bytes_total", .help = "Bytes read from the device"},
+    [FS_WRITTEN_BYTES] = {"fs_writes_bytes_total", .help = "Bytes written to the device"},
+    [FS_READS] = {"fs_reads_total", .help = "Completed reads of the device"},
+    [FS_WRITES] = {"fs_writes_total", .help = "Completed writes to the device"},
+    [LAST_SEEN_MS] = {"last_seen", .help = "Time at which the container was last seen", .divisor = 1000},
+    [MEMORY_PEAK] = {"memory_max_usage_bytes", .help = "Highest memory usage so far"},
+    [OOM_KILLS] = {"oom_events_total", .help = "Processes that were killed for lack of memory"},
+    [THREADS] = {"threads", .help = "Threads in the container"},
+    [THREADS_MAX] = {"threads_max", .help = "Thread limit of the container, 0 where there is none"},
+    [PROCESSES] = {"processes", .help = "Processes in the container"},
+    [CPU_USER_US] = {"cpu_user_seconds_total", .help = "Cumulative cpu time consumed in user mode", .divisor = 1000000},
+    [CPU_SYSTEM_US] = {"cpu_system_seconds_total", .help = "Cumulative cpu time consumed in the kernel",
+                       .divisor = 1000000},
+    [CPU_SHARES] = {"spec_cpu_shares", .help = "CPU shares of the container"},
+    [MEMORY_MAPPED] = {"memory_mapped_file", .help = "Bytes of mapped files"},
+    [MEMORY_LIMIT_HITS] = {"memory_failcnt", .help = "Number of times that the memory usage reached the limit"},
+    [CREATED_MS] = {"creation_time_seconds", .help = "Creation time of the container since unix epoch",
+                    .divisor = 1000},
+    [CPU_BURSTS] = {"cpu_cfs_burst_periods_total", .help = "Number of periods with a burst"},
+    [CPU_BURST_NS] = {"cpu_cfs_burst_seconds_total", .help = "Time that the container ran above its quota",
+                      .divisor = 1000000000},
+    [MEMORY_KERNEL] = {"memory_kernel_usage", .help = "Bytes that the kernel has allocated for the container"},
+    [MEMORY_ACTIVE_FILE] = {"memory_total_active_file_bytes", .help = "Page cache on the active list"},
+    [MEMORY_INACTIVE_FILE] = {"memory_total_inactive_file_bytes", .help = "Page cache on the inactive list"},
+    [MEMORY_DIRTY] = {"memory_file_dirty_bytes", .help = "Page cache that is not written yet"},
+    [MEMORY_WRITEBACK] = {"memory_file_writeback_bytes", .help = "Page cache that is being written"},
+    [PAGES_SCANNED] = {"memory_pgscan_total", .help = "Pages that reclaim has scanned"},
+    [PAGES_RECLAIMED] = {"memory_pgsteal_total", .help = "Pages that were reclaimed"},
+    [FILE_REFAULTS] = {"memory_workingset_refault_file_total", .help = "Faults of file pages that had been evicted"},
+    [ANON_REFAULTS] = {"memory_workingset_refault_anon_total",
+                       .help = "Faults of anonymous pages that had been evicted"},
+    [MEMORY_HIGH_EVENTS] = {"memory_events_high_total",
+                            .help = "Number of times that memory.high throttled the container"},
+    [MEMORY_MAX_EVENTS] = {"memory_events_max_total", .help = "Number of times that the usage reached memory.max"},
+    [FAULTS] = {"memory_failures_total", .help = "Page faults",
+                .labels = ",failure_type=\"pgfault\",scope=\"container\""},
+    [ALL_FAULTS] = {"memory_failures_total", .help = "Page faults",
+                    .labels = ",failure_type=\"pgfault\",scope=\"hierarchy\""},
+    [MAJOR_FAULTS] = {"memory_failures_total", .help = "Page faults",
+                      .labels = ",failure_type=\"pgmajfault\",scope=\"container\""},
+    [ALL_MAJOR_FAULTS] = {"memory_failures_total", .help = "Page faults",
+                          .labels = ",failure_type=\"pgmajfault\",scope=\"hierarchy\""},
+    [SWAP_LIMIT] = {"spec_memory_swap_limit_bytes", .help = "Swap limit for the container, 0 where there is none"},
+    [MEMORY_RESERVATION] = {"spec_memory_reservation_limit_bytes", .help = "Memory reservation of the container"},
+    [DESCRIPTORS] = {"file_descriptors", .help = "Open file descriptors of the container"},
+    [SOCKETS] = {"sockets", .help = "Open sockets of the container"},
+    [DESCRIPTORS_MAX] = {"ulimits_soft", .help = "Soft limit of the first process",
+                         .labels = ",ulimit=\"max_open_files\""},
+    [DEVICE_READ_BYTES] = {"blkio_device_usage_total", .help = "Bytes transferred", .labels = ",operation=\"Read\""},
+    [DEVICE_WRITTEN_BYTES] = {"blkio_device_usage_total", .help = "Bytes transferred",
+                              .labels = ",operation=\"Write\""},
+    [FS_READS_MERGED] = {"fs_reads_merged_total", .help = "Reads that were merged"},
+    [FS_SECTORS_READ] = {"fs_sector_reads_total", .help = "Sectors read"},
+    [FS_READ_MS] = {"fs_read_seconds_total", .help = "Time spent reading", .divisor = 1000},
+    [FS_WRITES_MERGED] = {"fs_writes_merged_total", .help = "Writes that were merged"},
+    [FS_SECTORS_WRITTEN] = {"fs_sector_writes_total", .help = "Sectors written"},
+    [FS_WRITE_MS] = {"fs_write_seconds_total", .help = "Time spent writing", .divisor = 1000},
+    [FS_IN_PROGRESS] = {"fs_io_current", .help = "Operations in progress"},
+    [FS_BUSY_MS] = {"fs_io_time_seconds_total", .help = "Time with operations in progress", .divisor = 1000},
+    [FS_WEIGHTED_MS] = {"fs_io_time_weighted_seconds_total", .help = "That time, weighted by their number",
+                        .divisor = 1000},
+    [CPU_WAITING_US] = {"pressure_cpu_waiting_seconds_total", .help = "Time that some tasks waited for the CPU",
+                        .divisor = 1000000},
+    [CPU_STALLED_US] = {"pressure_cpu_stalled_seconds_total", .help = "Time that all tasks waited for the CPU",
+                        .divisor = 1000000},
+    [MEMORY_WAITING_US] = {"pressure_memory_waiting_seconds_total", .help = "Time that some tasks waited for memory",
+                           .divisor = 1000000},
+    [MEMORY_STALLED_US] = {"pressure_memory_stalled_seconds_total", .help = "Time that all tasks waited for memory",
+                           .divisor = 1000000},
+    [IO_WAITING_US] = {"pressure_io_waiting_seconds_total", .help = "Time that some tasks waited for input or output",
+                       .divisor = 1000000},
+    [IO_STALLED_US] = {"pressure_io_stalled_seconds_total", .help = "Time that all tasks waited for input or output",
+                       .divisor = 1000000},
 };
 
 struct row {
     char *labels;
+    char *cgroup; /* a container's; otherwise NULL */
     uint64_t figures[FIGURES];
     bool known[FIGURES];
 };
@@ -119,7 +225,8 @@ struct row {
 struct rows {
     struct row *list;
     size_t count, capacity;
-    struct map devices; /* file in /sys → path in /dev */
+    struct map devices;    /* file in /sys → path in /dev */
+    const char *described; /* the last name that got its HELP and TYPE */
 };
 
 static void set(struct row *r, enum figure f, uint64_t value)
@@ -141,6 +248,27 @@ static void read_line(struct row *r, enum figure f, const struct buf *text, cons
         set(r, f, n * unit);
 }
 
+/* "max" gives 0, and so does cgroup v1's number for it. */
+static void read_number(struct row *r, enum figure f, const char *controller, const char *path, const char *file,
+                        struct buf *text)
+{
+    if (read_file(controller, path, file, text)) {
+        const uint64_t n = strtoull(text->data, NULL, 10);
+        set(r, f, n < UNLIMITED ? n : 0);
+    }
+}
+
+static void read_pressure(struct row *r, const char *path)
+{
+    struct usage_entry e = {};
+    stats_read_pressure(path, &e);
+    for (int i = 0; i < USAGE_RESOURCES; i++)
+        if (e.pressure[i].known) {
+            set(r, (enum figure)(CPU_WAITING_US + 2 * i), e.pressure[i].some.total_us);
+            set(r, (enum figure)(CPU_STALLED_US + 2 * i), e.pressure[i].full.total_us);
+        }
+}
+
 static void read_cpu(struct row *r, const char *path, struct buf *text)
 {
     const int version = host_cgroup_version();
@@ -157,7 +285,33 @@ static void read_cpu(struct row *r, const char *path, struct buf *text)
     read_line(r, CPU_PERIODS, text, "nr_periods", 1);
     read_line(r, CPU_THROTTLED_PERIODS, text, "nr_throttled", 1);
     read_line(r, CPU_THROTTLED_NS, text, version == 2 ? "throttled_usec" : "throttled_time", version == 2 ? 1000 : 1);
+    read_line(r, CPU_BURSTS, text, "nr_bursts", 1);
+    read_line(r, CPU_BURST_NS, text, version == 2 ? "burst_usec" : "burst_time", version == 2 ? 1000 : 1);
 }
+
+/* The lines of memory.stat, in cgroup v1 and v2. */
+static const struct {
+    enum figure figure;
+    const char *names[2];
+} memory_lines[] = {
+    {MEMORY_RSS, {"total_rss", "anon"}},
+    {MEMORY_CACHE, {"total_cache", "file"}},
+    {MEMORY_MAPPED, {"total_mapped_file", "file_mapped"}},
+    {MEMORY_SWAP, {"total_swap", NULL}},
+    {MEMORY_KERNEL, {NULL, "kernel"}},
+    {MEMORY_ACTIVE_FILE, {"total_active_file", "active_file"}},
+    {MEMORY_INACTIVE_FILE, {"total_inactive_file", "inactive_file"}},
+    {MEMORY_DIRTY, {"total_dirty", "file_dirty"}},
+    {MEMORY_WRITEBACK, {"total_writeback", "file_writeback"}},
+    {PAGES_SCANNED, {NULL, "pgscan"}},
+    {PAGES_RECLAIMED, {NULL, "pgsteal"}},
+    {FILE_REFAULTS, {"total_workingset_refault_file", "workingset_refault_file"}},
+    {ANON_REFAULTS, {"total_workingset_refault_anon", "workingset_refault_anon"}},
+    {FAULTS, {"pgfault", "pgfault"}},
+    {ALL_FAULTS, {"total_pgfault", "pgfault"}},
+    {MAJOR_FAULTS, {"pgmajfault", "pgmajfault"}},
+    {ALL_MAJOR_FAULTS, {"total_pgmajfault", "pgmajfault"}},
+};
 
 static void read_memory(struct row *r, const char *path, struct buf *text)
 {
@@ -169,36 +323,41 @@ static void read_memory(struct row *r, const char *path, struct buf *text)
     if (charged.size > 0 && read_file("memory", path, "memory.stat", text)) {
         if (usage_read_memory(version, buf_slice(&charged), buf_slice(text), &n))
             set(r, MEMORY_WORKING_SET, n);
-        read_line(r, MEMORY_RSS, text, version == 2 ? "anon" : "total_rss", 1);
-        read_line(r, MEMORY_CACHE, text, version == 2 ? "file" : "total_cache", 1);
-        read_line(r, MEMORY_MAPPED, text, version == 2 ? "file_mapped" : "total_mapped_file", 1);
-        read_line(r, MEMORY_SWAP, text, "total_swap", 1);
+        for (size_t i = 0; i < ARRAY_LEN(memory_lines); i++)
+            if (memory_lines[i].names[version == 2] != NULL)
+                read_line(r, memory_lines[i].figure, text, memory_lines[i].names[version == 2], 1);
     }
-    if (version == 2 && read_file("memory", path, "memory.swap.current", text))
-        set(r, MEMORY_SWAP, strtoull(text->data, NULL, 10));
+    if (version == 2)
+        read_number(r, MEMORY_SWAP, "memory", path, "memory.swap.current", text);
+    else
+        read_number(r, MEMORY_KERNEL, "memory", path, "memory.kmem.usage_in_bytes", text);
     buf_release(&charged);
 }
 
 static void read_peaks(struct row *r, const char *path, struct buf *text)
 {
     const int version = host_cgroup_version();
-    if (read_file("memory", path, version == 2 ? "memory.peak" : "memory.max_usage_in_bytes", text))
-        set(r, MEMORY_PEAK, strtoull(text->data, NULL, 10));
+    read_number(r, MEMORY_PEAK, "memory", path, version == 2 ? "memory.peak" : "memory.max_usage_in_bytes", text);
+    read_number(r, SWAP_LIMIT, "memory", path, version == 2 ? "memory.swap.max" : "memory.memsw.limit_in_bytes", text);
+    read_number(r, MEMORY_RESERVATION, "memory", path, version == 2 ? "memory.min" : "memory.soft_limit_in_bytes",
+                text);
+
     if (read_file("memory", path, version == 2 ? "memory.events" : "memory.oom_control", text))
         read_line(r, OOM_KILLS, text, "oom_kill", 1);
-    if (version == 2)
-        read_line(r, MEMORY_LIMIT_HITS, text, "max", 1);
-    else if (read_file("memory", path, "memory.failcnt", text))
-        set(r, MEMORY_LIMIT_HITS, strtoull(text->data, NULL, 10));
+    if (version != 2) {
+        read_number(r, MEMORY_LIMIT_HITS, "memory", path, "memory.failcnt", text);
+        return;
+    }
+    read_line(r, MEMORY_LIMIT_HITS, text, "max", 1);
+    read_line(r, MEMORY_MAX_EVENTS, text, "max", 1);
+    read_line(r, MEMORY_HIGH_EVENTS, text, "high", 1);
 }
 
 static void read_tasks(struct row *r, const char *path, struct buf *text)
 {
     uint64_t count;
-    if (read_file("pids", path, "pids.current", text))
-        set(r, THREADS, strtoull(text->data, NULL, 10));
-    if (read_file("pids", path, "pids.max", text))
-        set(r, THREADS_MAX, strtoull(text->data, NULL, 10)); /* "max" gives 0 */
+    read_number(r, THREADS, "pids", path, "pids.current", text);
+    read_number(r, THREADS_MAX, "pids", path, "pids.max", text);
     if (stats_count_processes(path, text, &count))
         set(r, PROCESSES, count);
 }
@@ -263,6 +422,10 @@ static void add_devices(struct rows *all, const char *labels, const char *path, 
         set(r, FS_WRITTEN_BYTES, io[i].written_bytes);
         set(r, FS_READS, io[i].reads);
         set(r, FS_WRITES, io[i].writes);
+
+        r = add_row(all, mem_printf("%s,major=\"%u\",minor=\"%u\"", r->labels, io[i].major, io[i].minor));
+        set(r, DEVICE_READ_BYTES, io[i].read_bytes);
+        set(r, DEVICE_WRITTEN_BYTES, io[i].written_bytes);
     }
     buf_release(&operations);
 }
@@ -285,6 +448,32 @@ static void add_interfaces(struct rows *all, const char *labels, struct slice te
     }
 }
 
+/* Only those with a mounted file system, so that no partition is counted again in its disk. */
+static void add_disks(struct rows *all, const char *labels)
+{
+    static const enum figure columns[] = {FS_READS,       FS_READS_MERGED,  FS_SECTORS_READ,    FS_READ_MS,
+                                          FS_WRITES,      FS_WRITES_MERGED, FS_SECTORS_WRITTEN, FS_WRITE_MS,
+                                          FS_IN_PROGRESS, FS_BUSY_MS,       FS_WEIGHTED_MS};
+    SCOPED(buf_release) struct buf disks = {}, mounts = {};
+    if (host_read_file("/proc/diskstats", 0, TABLE_BYTES_MAX, &disks, NULL) < 0 ||
+        host_read_file("/proc/self/mountinfo", 0, TABLE_BYTES_MAX, &mounts, NULL) < 0 || mounts.size == 0)
+        return;
+
+    for (struct slice rest = buf_slice(&disks); rest.size > 0;) {
+        char *at;
+        struct usage_io disk = {.major = (unsigned)strtoul(slice_cut(&rest, '\n').data, &at, 10)};
+        disk.minor = (unsigned)strtoul(at, &at, 10);
+        SCOPED_TEXT char *field = mem_printf(" %u:%u /", disk.major, disk.minor);
+        if (strstr(mounts.data, field) == NULL || *at != ' ')
+            continue;
+
+        struct row *r = add_row(all, mem_printf("%s,device=\"%s\"", labels, device_name(all, &disk)));
+        at += 1 + strcspn(at + 1, " "); /* its name */
+        for (size_t i = 0; i < ARRAY_LEN(columns); i++)
+            set(r, columns[i], strtoull(at, &at, 10));
+    }
+}
+
 /* Dashboards and prometheus-adapter find the whole node at id="/". */
 static void add_node(struct rows *all, const struct nodeagent *a, struct buf *text)
 {
@@ -299,9 +488,12 @@ static void add_node(struct rows *all, const struct nodeagent *a, struct buf *te
         set(r, MEMORY_RSS, node->rss_bytes);
     }
     usage_report_release(&report);
+    read_pressure(r, "");
 
+    const char *labels = r->labels; /* the row may move */
+    add_disks(all, labels);
     if (host_read_file("/proc/self/net/dev", 0, STATS_NETWORK_BYTES_MAX, text, NULL) == 0)
-        add_interfaces(all, r->labels, buf_slice(text));
+        add_interfaces(all, labels, buf_slice(text));
 }
 
 static void set_filesystem(struct row *r, struct usage_filesystem u)
@@ -328,6 +520,7 @@ static void measure(struct rows *all, const struct nodeagent *a, const struct po
         read_memory(r, path, text);
         read_peaks(r, path, text);
         read_tasks(r, path, text);
+        read_pressure(r, path);
         set(r, LAST_SEEN_MS, (uint64_t)clock_wall_ms(&a->env->clock));
         const struct pod_resources limits = pod_container_limits(c);
         set(r, MEMORY_LIMIT, (uint64_t)MAX(limits.memory_limit_bytes, (int64_t)0));
@@ -337,9 +530,10 @@ static void measure(struct rows *all, const struct nodeagent *a, const struct po
         if (limits.cpu_limit_milli > 0)
             set(r, CPU_QUOTA, (uint64_t)limits.cpu_limit_milli * PERIOD_US / 1000);
         set(r, START_MS, (uint64_t)pod_worker_started_ms(w, c->name));
+        set(r, CREATED_MS, r->figures[START_MS]);
         set_filesystem(r, disk_stats_get(stats_disks(a->stats), p->uid, DISK_ROOTFS, c->name));
+        r->cgroup = path;
         add_devices(all, r->labels, path, text);
-        mem_free(path);
         runs = true;
     }
     if (!runs)
@@ -348,26 +542,26 @@ static void measure(struct rows *all, const struct nodeagent *a, const struct po
     struct row *r = add(all, p, path, "", "", "");
     read_cpu(r, path, text);
     read_memory(r, path, text);
+    read_pressure(r, path);
     if (stats_read_network(a, p, text)) /* cAdvisor has these on the sandbox, so queries ask for an image or name */
         add_interfaces(all, add(all, p, path, "", p->uid, "pause")->labels, buf_slice(text));
     mem_free(path);
 }
 
-static void print_family(const struct rows *all, size_t f, struct buf *out)
+static void print_family(struct rows *all, size_t f, struct buf *out)
 {
     const char *name = families[f].name;
     const bool is_counter =
         f == MEMORY_LIMIT_HITS || (slice_has_suffix(slice_str(name), SLICE("_total")) && f != FS_INODES);
-    const char *label = f == CPU_NS ? ",cpu=\"total\"" : "";
-    bool begun = false;
+    const char *label = families[f].labels == NULL ? "" : families[f].labels;
     for (size_t i = 0; i < all->count; i++) {
         const struct row *r = &all->list[i];
         if (!r->known[f])
             continue;
-        if (!begun)
+        if (!slice_is(slice_str(all->described), name))
             buf_printf(out, "# HELP container_%s %s\n# TYPE container_%s %s\n", name, families[f].help, name,
                        is_counter ? "counter" : "gauge");
-        begun = true;
+        all->described = name;
         buf_printf(out, "container_%s{%s%s} ", name, r->labels, label);
         if (families[f].divisor == 0)
             buf_printf(out, "%" PRIu64 "\n", r->figures[f]);
@@ -380,7 +574,10 @@ static void print_family(const struct rows *all, size_t f, struct buf *out)
 
 struct scrape {
     struct pod_walk walk;
-    struct http_exchange *x;
+    struct http_exchange *x; /* NULL: the client has left while the helper ran */
+    enum { SCRAPE_MEASURING, SCRAPE_COUNTING, SCRAPE_PRINTING } state;
+    struct proc_run count;
+    const char **argv;
     size_t printed; /* families */
     struct rows all;
     struct buf text, out;
@@ -388,9 +585,15 @@ struct scrape {
 
 static void scrape_free(struct scrape *s)
 {
-    pod_walk_stop(&s->walk);
-    for (size_t i = 0; i < s->all.count; i++)
+    if (s->state != SCRAPE_COUNTING) /* then the agent may be gone */
+        pod_walk_stop(&s->walk);
+    for (size_t i = 0; i < s->all.count; i++) {
         mem_free(s->all.list[i].labels);
+        mem_free(s->all.list[i].cgroup);
+    }
+    mem_free(s->argv);
+    buf_release(&s->count.output);
+    buf_release(&s->count.errors);
     mem_free(s->all.list);
     MAP_RELEASE_WITH(&s->all.devices, mem_free);
     buf_release(&s->text);
@@ -398,16 +601,37 @@ static void scrape_free(struct scrape *s)
     mem_free(s);
 }
 
+/* Counts the CPUs that are the first of their core or package. */
+static unsigned count_first_cpus(unsigned cpu_count, const char *list, struct buf *text)
+{
+    unsigned count = 0;
+    for (unsigned cpu = 0; cpu < cpu_count; cpu++) {
+        SCOPED_TEXT char *path = mem_printf("/sys/devices/system/cpu/cpu%u/topology/%s", cpu, list);
+        buf_reset(text);
+        count +=
+            host_read_file(path, 0, 4096, text, NULL) == 0 && text->size > 0 && strtoul(text->data, NULL, 10) == cpu;
+    }
+    return count;
+}
+
+static void print_machine(struct buf *out, const char *name, const char *help, uint64_t value)
+{
+    buf_printf(out, "# HELP machine_%s %s\n# TYPE machine_%s gauge\nmachine_%s %" PRIu64 "\n", name, help, name, name,
+               value);
+}
+
 static void scrape_respond(struct scrape *s)
 {
     const struct host_facts *node = &s->walk.agent->report_options.facts.host;
     const struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; version=0.0.4; charset=utf-8")};
-    buf_printf(
-        &s->out,
-        "# HELP machine_cpu_cores Number of logical CPU cores\n# TYPE machine_cpu_cores gauge\nmachine_cpu_cores %u\n"
-        "# HELP machine_memory_bytes Amount of memory installed on the machine\n# TYPE machine_memory_bytes gauge\n"
-        "machine_memory_bytes %" PRIu64 "\n",
-        node->cpu_count, node->memory_bytes);
+    print_machine(&s->out, "cpu_cores", "Number of logical CPU cores", node->cpu_count);
+    print_machine(&s->out, "cpu_physical_cores", "Number of physical CPU cores",
+                  count_first_cpus(node->cpu_count, "thread_siblings_list", &s->text));
+    print_machine(&s->out, "cpu_sockets", "Number of CPU sockets",
+                  count_first_cpus(node->cpu_count, "core_siblings_list", &s->text));
+    print_machine(&s->out, "memory_bytes", "Amount of memory installed on the machine", node->memory_bytes);
+    print_machine(&s->out, "swap_bytes", "Amount of swap space of the machine", node->swap_bytes);
+
     http_respond(s->x, 200, &type, 1, buf_slice(&s->out), NULL);
     scrape_free(s);
 }
@@ -415,12 +639,53 @@ static void scrape_respond(struct scrape *s)
 static void scrape_visit(struct pod_walk *walk, const struct pod_worker *w)
 {
     struct scrape *s = container_of(walk, struct scrape, walk);
-    measure(&s->all, walk->agent, w, &s->text);
+    if (s->state == SCRAPE_MEASURING) /* the second walk only prints */
+        measure(&s->all, walk->agent, w, &s->text);
+}
+
+/* A container for which the helper has no line lacks these series. */
+static void on_counted(struct proc_run *run, int, const struct proc_exit *)
+{
+    struct scrape *s = container_of(run, struct scrape, count);
+    if (s->x == NULL) {
+        scrape_free(s);
+        return;
+    }
+
+    struct slice rest = buf_slice(&run->output);
+    for (struct row *r = s->all.list; r < s->all.list + s->all.count; r++) {
+        struct slice line = r->cgroup == NULL ? SLICE("") : slice_cut(&rest, '\n');
+        for (int f = DESCRIPTORS; f <= DESCRIPTORS_MAX && line.size > 0 && rest.data != NULL; f++)
+            set(r, (enum figure)f, strtoull(slice_cut(&line, ' ').data, NULL, 10));
+    }
+    s->state = SCRAPE_PRINTING;
+    pod_walk_start(&s->walk);
+}
+
+static void descriptors_count(struct scrape *s)
+{
+    size_t count = 0;
+    s->argv = mem_zalloc((s->all.count + 3) * sizeof *s->argv);
+    s->argv[count++] = HOST_RUNNING_PROGRAM;
+    s->argv[count++] = "descriptors";
+    for (size_t i = 0; i < s->all.count; i++)
+        if (s->all.list[i].cgroup != NULL)
+            s->argv[count++] = s->all.list[i].cgroup;
+
+    pod_walk_stop(&s->walk);
+    s->state = SCRAPE_COUNTING;
+    s->count = (struct proc_run){
+        .argv = s->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = COUNT_TIMEOUT_MS, .done = on_counted};
+    proc_run(&s->walk.agent->env->proc, &s->count);
 }
 
 static void scrape_finish(struct pod_walk *walk)
 {
     struct scrape *s = container_of(walk, struct scrape, walk);
+    if (s->state == SCRAPE_MEASURING) {
+        descriptors_count(s);
+        return;
+    }
     if (s->printed == FIGURES) {
         scrape_respond(s);
         return;
@@ -431,7 +696,17 @@ static void scrape_finish(struct pod_walk *walk)
     while (s->printed < FIGURES && !share_is_over(&share));
 }
 
-static void on_gone(struct http_exchange *x) { scrape_free(x->data); }
+static void on_gone(struct http_exchange *x)
+{
+    struct scrape *s = x->data;
+    if (s->state != SCRAPE_COUNTING) {
+        scrape_free(s);
+        return;
+    }
+
+    s->x = NULL;
+    proc_run_kill(&s->walk.agent->env->proc, &s->count);
+}
 
 void cadvisor_serve(struct nodeagent *a, struct http_exchange *x)
 {

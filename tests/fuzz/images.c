@@ -5,9 +5,9 @@
 #include "nodeagent/image/credentials.h"
 #include "nodeagent/image/image_layout.h"
 #include "nodeagent/image/image_schema1.h"
-#include "nodeagent/image/registry_http.h"
 #include "nodeagent/image/registry_rules.h"
 #include "nodeagent/host/oci_image.h"
+#include "nodeagent/pull/token.h"
 #include "nodeagent/runtime/oci_spec.h"
 
 static struct json *line_parse(struct json_doc *d, struct slice *rest)
@@ -65,15 +65,15 @@ static void process_build(struct json_doc *d, const struct json *config, struct 
 
 static void secret_read(struct json_doc *d, struct slice file, const struct image_ref *ref)
 {
-    struct buf keyring = {0}, options = {0};
+    struct buf keyring = {0};
     credentials_build(NULL, NULL, file, &keyring);
     const struct json *logins = credentials_lookup(d, buf_slice(&keyring), ref);
-    registry_http_token_request(&options, file, ref->repository, json_element(logins, 0), true);
+    struct token_request request = token_request_make(file, ref->repository, json_element(logins, 0), true);
     buf_release(&keyring);
-    buf_release(&options);
+    token_request_release(&request);
 }
 
-/* The same text as registries.conf, as a response's headers, and as a manifest of schema 1. */
+/* The same text as registries.conf, and as a manifest of schema 1. */
 static void registry_texts_read(struct json_doc *d, struct slice text, const struct image_ref *ref)
 {
     struct registry_rules rules = {.doc = d};
@@ -83,8 +83,6 @@ static void registry_texts_read(struct json_doc *d, struct slice text, const str
         reference_check(&sources->ref);
 
     buf_append_slice(&copy, text);
-    (void)registry_http_response(buf_slice(&copy), buf_slice(&copy), SLICE("https://r.test/v2/"));
-
     const struct json *manifest = line_parse(d, &text);
     image_schema1_strip(d, manifest, &copy);
     (void)image_schema1_convert(d, manifest, &copy);

@@ -10,8 +10,12 @@ and no Content-Length, and so has the manifest of the tag "long". All of alias/â
 wants its own token and refuses a login.
 
 These files in LAYOUT have an effect:
+  faults      a JSON list. Each {"path", "code"} replaces the response to a request whose path contains that text.
+              The code 0 closes the connection. Optional: "body", "location", and its duration as "times" or "seconds".
+              With "resumed", it applies only to requests for a range
   held-NAME   while it exists, large blobs of the repository NAME stop after their first bytes. Their paths are printed
   limited     a manifest's GET returns 429
+  port-80     the registry has that port, and another site responds 404 over HTTPS on port 443, with this certificate
   plain       the token service is named with the scheme http
   relative    the redirects of alias/â€¦ name no scheme
   server.pem  a certificate and its key, for TLS. Clients need the same certificate
@@ -30,6 +34,20 @@ layout, address, port_file = sys.argv[1:4]
 login = "Basic " + base64.b64encode(sys.argv[4].encode()).decode() if len(sys.argv) > 4 else None
 log = sys.argv[5] if len(sys.argv) > 5 else None
 broken_off = set()
+fault_times = {}
+
+
+def fault_for(request):
+    if not os.path.exists(f"{layout}/faults"):
+        return None
+    with open(f"{layout}/faults") as faults:
+        for fault in json.load(faults):
+            if fault["path"] in request.path and ("resumed" not in fault or "Range" in request.headers):
+                times = fault_times.setdefault(json.dumps(fault), [])
+                times.append(time.monotonic())
+                if len(times) <= fault.get("times", 1000) and times[-1] - times[0] < fault.get("seconds", 1000):
+                    return fault
+    return None
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -43,7 +61,20 @@ class Handler(http.server.BaseHTTPRequestHandler):
         is_valid = b"grant_type=refresh_token" in form and b"refresh_token=fresh" in form
         self.answer(200 if is_valid else 401, "application/json", b'{"access_token": "t0k"}' if is_valid else b"")
 
+    def fault_answer(self, fault):
+        with open(log, "a") as requests:
+            print(self.command, self.path.split("?")[0], fault["code"], file=requests)
+        if fault["code"] != 0:
+            self.send_response(fault["code"])
+            if "location" in fault:
+                self.send_header("Location", fault["location"].replace("PORT", str(server.server_port)))
+            self.end_headers()
+            self.wfile.write(json.dumps(fault.get("body")).encode())
+
     def do_GET(self):
+        if fault := fault_for(self):
+            self.fault_answer(fault)
+            return
         wants_token = self.path.startswith("/token?")
         if self.path.startswith("/anonymous?"):
             is_right = "Authorization" not in self.headers and self.path.endswith("?service=other&scope=real")
@@ -156,7 +187,24 @@ class Handler(http.server.BaseHTTPRequestHandler):
         pass
 
 
-server = http.server.ThreadingHTTPServer((address, 0), Handler)
+class OtherSite(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        with open(log, "a") as requests:
+            print("other site", file=requests)
+        self.send_error(404)
+
+    do_HEAD = do_GET
+
+
+has_port_80 = os.path.exists(f"{layout}/port-80")
+if has_port_80:
+    other = http.server.HTTPServer((address, 443), OtherSite)
+    tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    tls.load_cert_chain(f"{layout}/port-80")
+    other.socket = tls.wrap_socket(other.socket, server_side=True)
+    threading.Thread(target=other.serve_forever, daemon=True).start()
+
+server = http.server.ThreadingHTTPServer((address, 80 if has_port_80 else 0), Handler)
 scheme = "https" if os.path.exists(f"{layout}/server.pem") else "http"
 if scheme == "https":
     tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=f"{layout}/server.pem")

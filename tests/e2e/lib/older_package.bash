@@ -3,7 +3,7 @@
 package_of_release() { # directory of its programs, the current package, the file to write
     local commit=306c47e3 tree=$work/release units=$work/release/usr/lib/systemd/system script
     dpkg-deb -R "$2" "$tree" && cp "$1"/* "$tree/usr/lib/keelson/" && rm -r "${units:?}"/* &&
-        rm -r "$tree"/usr/lib/keelson/{haproxy,nodeagent-shim,libsodium.so.*,libmsgpack*} &&
+        rm -r "$tree"/usr/lib/keelson/{haproxy,nodeagent-pull,nodeagent-shim,libsodium.so.*,libmsgpack*} &&
         git archive "$commit:tools/systemd" | tar -x -C "$units" --exclude '*.sysusers' &&
         sed -i 's|@BIN@|/usr/bin|' "$units"/*.service || fail "the files of 1.2.0"
 

@@ -2,7 +2,7 @@
 # Reads the hardening of the release build from its programs.
 # release build: it checks the compiler's protections
 . tests/e2e/lib/lib.sh
-programs=(raftstore apiserver controllers scheduler nodeagent nodeagent-shim netproxy ingress rsctl keelson)
+programs=(raftstore apiserver controllers scheduler nodeagent nodeagent-pull nodeagent-shim netproxy ingress rsctl keelson)
 case $(uname -m) in
 x86_64) control_flow=(-fcf-protection 'endbr64') ;;
 aarch64) control_flow=(-mbranch-protection=standard 'paciasp|bti') ;;

@@ -33,8 +33,10 @@ END
 out=$(env -i "PATH=$work/path:$PATH" make --dry-run up MAKE=inner-make "B=$work/build" "CLUSTER_DIR=$work/none" 2>&1) ||
     fail "make up: $out"
 programs=$(sed -n "s,^echo .  LD $work/build/\([^\"]*\).*,\1,p" "$work/plan" | grep -v '^faults/\|^bin/jepsen-')
+wanted='apiserver controllers ingress keelson netproxy nodeagent nodeagent-pull nodeagent-shim'
+wanted+=' raftstore rsctl scheduler'
 expect "the programs, besides those of keelson chaos" \
-    '^apiserver controllers ingress keelson netproxy nodeagent nodeagent-shim raftstore rsctl scheduler$' \
+    "^$wanted$" \
     "$(xargs basename -a <<<"$programs" | sort | xargs)"
 refuse "the sources" . "$(grep -oE '^echo .  CC (tests|tools/bench)/[^"]*' "$work/plan")"
 expect "the jobs" ' -j7 ' "$(<"$work/arguments")"

@@ -119,6 +119,18 @@ for query in 'container_processes{pod="writer"} < 5' 'container_spec_cpu_shares{
     'count(node_swap_usage_bytes)'; do
     until_true 20 "${query%%[\{ ]*}" has_value "$query"
 done
+uid=$(kubectl get pod -l app=web -o 'jsonpath={.items[0].metadata.uid}') || fail "the pod of web"
+pid=$(cat "$CLUSTER_DIR/data/node-1/run/$uid"/containers/*/0/pid) || fail "the process of web"
+web='container="demo"'
+for query in "container_file_descriptors{$web} == $(find "/proc/$pid/fd" -type l | wc -l)" \
+    "container_sockets{$web} == $(find "/proc/$pid/fd" -lname 'socket:*' | wc -l)" \
+    "container_ulimits_soft{$web,ulimit=\"max_open_files\"} == $(awk '/open files/ {print $4}' "/proc/$pid/limits")" \
+    "container_memory_failures_total{$web,failure_type=\"pgfault\",scope=\"container\"} > 10" \
+    'container_memory_total_active_file_bytes + container_memory_total_inactive_file_bytes > 1e6' \
+    'container_fs_sector_writes_total{id="/"} > 4096' 'machine_cpu_sockets <= machine_cpu_physical_cores'; do
+    until_true 20 "${query%%[\{ ]*}" has_value "$query"
+done
+[ ! -e /proc/pressure/cpu ] || until_true 20 "pressure" has_value container_pressure_cpu_waiting_seconds_total
 until_true 20 "by container" has_value 'sum(container_cpu_usage_seconds_total{container!=""}) / sum(machine_cpu_cores)'
 
 step "what kube-prometheus' alerts select"

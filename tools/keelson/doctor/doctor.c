@@ -105,7 +105,7 @@ static void programs(struct doctor *d)
 {
     static const struct {
         const char *name, *package;
-    } needed[] = {{"ip", "iproute2"}, {"crun", "crun"}, {"curl", "curl"}, {"sysctl", "procps"}};
+    } needed[] = {{"ip", "iproute2"}, {"crun", "crun"}, {"sysctl", "procps"}};
     char advice[INSTALL_ADVICE_MAX];
     for (size_t i = 0; runs_containers(d) && i < ARRAY_LEN(needed); i++)
         if (!on_path(needed[i].name))

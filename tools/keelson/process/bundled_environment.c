@@ -8,7 +8,7 @@
 #include "common/carried.h"
 #include "common/mem.h"
 
-/* The carried OpenSSL and curl know only Debian's place. The rows are for Debian and Arch, Fedora and its relatives,
+/* The carried OpenSSL and libcurl know only Debian's place. The rows are for Debian and Arch, Fedora and its relatives,
  * and SUSE. */
 static const char *const ca_bundles[] = {"/etc/ssl/certs/ca-certificates.crt",
                                          "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/ca-bundle.pem"};

@@ -102,9 +102,10 @@ static void print_registry(const struct cluster *c, const char *name, struct buf
         if (!slice_is(slice_cut(&url, '='), name))
             continue;
         const struct slice location = mirror_location(url), host = slice_of(location.data, slice_find(location, '/'));
-        buf_printf(out, "[[registry.mirror]]\nlocation = \"%.*s\"\ninsecure = %s\n", SLICE_ARGS(location),
-                   slice_has_prefix(url, SLICE("http://")) || list_has(c->insecure_registries, host) ? "true"
-                                                                                                     : "false");
+        const bool is_plain = slice_has_prefix(url, SLICE("http://"));
+        buf_printf(out, "[[registry.mirror]]\nlocation = \"%.*s\"\ninsecure = %s\n%s", SLICE_ARGS(location),
+                   is_plain || list_has(c->insecure_registries, host) ? "true" : "false",
+                   is_plain ? "plain-http = true\n" : "");
     }
     buf_release(&item);
 }

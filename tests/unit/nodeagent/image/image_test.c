@@ -1,4 +1,4 @@
-/* References, credentials, layouts and layers of images; pulls with the real curl from a registry on the
+/* References, credentials, layouts and layers of images; pulls with libcurl from a registry on the
  * loopback interface of a network namespace of the test's own. Needs root. The test binary is its own helper. */
 #include "tests/test.h"
 #include "tests/support/permissions.h"
@@ -16,6 +16,7 @@
 #include "nodeagent/image/image.h"
 #include "nodeagent/image/image_use.h"
 #include "nodeagent/command/image_command.h"
+#include "nodeagent/pull/pull.h"
 #include "nodeagent/runtime/image_node.h"
 
 #define IMAGES "build/test-images"
@@ -138,8 +139,9 @@ struct fixture {
     struct buf address;
     unsigned sync_ms;
     bool is_secure;
-    const char *host;  /* of the registry; NULL: 127.0.0.1 */
-    char *home, *path; /* the variables before the test */
+    const char *puller; /* NULL: this program */
+    const char *host;   /* of the registry; NULL: 127.0.0.1 */
+    char *home, *path;  /* the variables before the test */
     int open, status;
 };
 
@@ -222,6 +224,7 @@ static void store_open(struct fixture *f, bool preloaded, unsigned stall_ms)
     const struct image_store_options o = {.root = f->root,
                                           .preloaded = preloaded ? layout : NULL,
                                           .self = f->self,
+                                          .puller = f->puller == NULL ? f->self : f->puller,
                                           .insecure_registry = !f->is_secure,
                                           .pull_stall_ms = stall_ms,
                                           .sync_ms = f->sync_ms};
@@ -784,6 +787,108 @@ static void assert_pull_fails(struct fixture *f, const char *password, const cha
     assert_non_null(strstr(g.err.message, reason));
 }
 
+/* Also empties the node and the registry's log. The text is that of jq. */
+static void faults_set(struct fixture *f, const char *faults)
+{
+    SCOPED_TEXT char *script =
+        mem_printf("cd $1; jq -n '[%s]' >layout/faults; rm -rf layers/* images/*; : >requests", faults);
+    shell(f, script, NULL);
+    store_open(f, false, 0);
+}
+
+static void a_passing_error_does_not_fail_a_pull(void **state)
+{
+    static const char *const rows[] = {
+        "{path: \"/manifests/\", code: 503, times: 1}", "{path: \"/manifests/\", code: 0, times: 4}",
+        "{path: \"/token\", code: 503, times: 1}",      "{path: \"/token\", code: 429, times: 1}",
+        "{path: \"/blobs/\", code: 408, times: 1}",
+    };
+    struct fixture *f = *state;
+    struct get g;
+    size_t failures = 0;
+    registry_start(f);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        faults_set(f, rows[i]);
+        failures += get(f, &g, "keelson/pause:1", "sesame") != 0;
+        shell(f, "grep -E ' (0|408|429|503)$' $1/requests", NULL);
+    }
+    assert_int_equal(failures, 0);
+
+    faults_set(f, "{path: \"/manifests/\", code: 0}");
+    assert_pull_fails(f, "sesame", "/manifests/1: ");
+    shell(f, "[ $(wc -l <$1/requests) = 5 ]", NULL);
+}
+
+static void a_download_outlasts_an_outage(void **state)
+{
+    struct fixture *f = *state;
+    struct get g;
+    shell(f, "sed -i s,keelson/pause,cut/pause, $1/layout/index.json", NULL);
+    registry_start(f);
+    faults_set(f, "{path: \"/blobs/\", resumed: true, code: 503, seconds: 6}");
+
+    assert_ok(get(f, &g, "cut/pause:1", "sesame"));
+    shell(f, "[ $(grep -c 'blobs.* 200$' $1/requests) = 2 ] && [ $(grep -c ' 206$' $1/requests) = 2 ]", NULL);
+}
+
+static void an_error_names_its_server_and_cause(void **state)
+{
+    static const char *const rows[][2] = {
+        {"{path: \"/token\", code: 403, body: {details: \"the token has expired\"}}",
+         "/token: 403 forbidden: the token has expired"},
+        {"{path: \"/token\", code: 403, body: {errors: [{message: \"it is locked\"}]}}", "403 forbidden: it is locked"},
+        {"{path: \"/blobs/\", code: 307, location: \"http://localhost:PORT/cdn?signature=s\"},"
+         "{path: \"/cdn\", code: 403, body: {message: \"private\"}}",
+         "/cdn (after a redirect): 403 forbidden"},
+    };
+    struct fixture *f = *state;
+    struct get g;
+    size_t failures = 0;
+    registry_start(f);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        faults_set(f, rows[i][0]);
+        assert_int_equal(get(f, &g, "keelson/pause:1", "sesame"), ERR_UNAVAILABLE);
+        failures += !slice_has_suffix(slice_str(g.err.message), slice_str(rows[i][1]));
+    }
+    assert_int_equal(failures, 0);
+    assert_non_null(strstr(g.err.message, "http://localhost:"));
+}
+
+static void an_error_names_a_damaged_file_of_logins(void **state)
+{
+    struct fixture *f = *state;
+    shell(f, "mkdir $1/.docker; echo '{\"auths\": {},}' >$1/.docker/config.json", NULL);
+    registry_start(f);
+    store_open(f, false, 0);
+    assert_pull_fails(f, NULL, "/.docker/config.json is ignored: ");
+}
+
+static void a_registry_may_ask_for_the_login_after_a_redirect_to_itself(void **state)
+{
+    struct fixture *f = *state;
+    struct get g;
+    registry_start(f);
+    faults_set(f, "{path: \"/old\", code: 307, location: \"//127.0.0.1:PORT/v2/keelson/pause/manifests/1\"}");
+    assert_ok(get(f, &g, "keelson/pause:old", "sesame"));
+}
+
+/* A rollback removes the program before it restarts the agent. */
+static void pulls_outlive_their_programs_file(void **state)
+{
+    struct fixture *f = *state;
+    struct get g;
+    SCOPED_TEXT char *copy = mem_printf("%s/puller", f->root);
+    shell(f, "printf '#!/bin/sh\nexec %s pull' $2 >$1/puller; chmod +x $1/puller", NULL);
+    f->puller = copy;
+    registry_start(f);
+    store_open(f, false, 0);
+    shell(f, "rm $1/puller", NULL);
+    assert_ok(get(f, &g, "keelson/pause:1", "sesame"));
+
+    store_open(f, false, 0);
+    assert_pull_fails(f, "sesame", "/puller: No such file");
+}
+
 /* Its address is in the test's network namespace too, but is not a loopback address. */
 static void remote_registry_start(struct fixture *f)
 {
@@ -859,6 +964,25 @@ static void mirrors_come_first_and_keep_an_image_private(void **state)
     assert_pull_fails(f, "sesame", "is blocked");
     shell(f, "cd $1/.config/*/*.d; echo '[' >a.conf", NULL);
     assert_pull_fails(f, "sesame", "a.conf: line 1");
+}
+
+static void another_site_on_port_443_hides_no_plain_registry(void **state)
+{
+    struct fixture *f = *state;
+    shell(f,
+          "cd $1/layout; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=r "
+          "-keyout port-80 -out port-80",
+          NULL);
+    remote_registry_start(f);
+    shell(f,
+          "printf '[[registry]]\nlocation = \"127.0.0.1:1\"\n[[registry.mirror]]\nlocation = \"192.0.2.1/keelson\"\n"
+          "insecure = true\n' >$1/.config/containers/registries.conf",
+          NULL);
+    assert_ok(get_mirrored(f, "192.0.2.1", POD_PULL_ALWAYS));
+
+    shell(f, "cd $1; grep 'other site' requests; : >requests; echo 'plain-http = true' >>.config/*/*.conf", NULL);
+    assert_ok(get_mirrored(f, "192.0.2.1", POD_PULL_ALWAYS));
+    shell(f, "! grep 'other site' $1/requests", NULL);
 }
 
 static void the_agents_user_may_have_the_login(void **state)
@@ -950,6 +1074,8 @@ int main(int argc, char **argv)
     const int helper = host_helper_main(argc, argv);
     if (helper >= 0)
         return helper;
+    if (argc > 1 && strcmp(argv[1], "pull") == 0)
+        return pull_main();
     if (argc > 1 && strcmp(argv[1], "image") == 0)
         return image_command_main(argc - 1, argv + 1);
     const struct CMUnitTest tests[] = {
@@ -967,6 +1093,13 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(the_agents_user_may_have_the_login, setup, teardown),
         cmocka_unit_test_setup_teardown(an_image_of_schema_1_is_converted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_silent_registry_holds_up_no_other, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_passing_error_does_not_fail_a_pull, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_download_outlasts_an_outage, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_error_names_its_server_and_cause, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_error_names_a_damaged_file_of_logins, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_registry_may_ask_for_the_login_after_a_redirect_to_itself, setup, teardown),
+        cmocka_unit_test_setup_teardown(pulls_outlive_their_programs_file, setup, teardown),
+        cmocka_unit_test_setup_teardown(another_site_on_port_443_hides_no_plain_registry, setup, teardown),
         cmocka_unit_test(references),
         cmocka_unit_test(pressure_shortens_the_time_that_an_image_stays),
         cmocka_unit_test(logins_are_tried_in_a_kubelets_order),

@@ -1,7 +1,6 @@
-/* registries.conf and a registry's headers. The sources are those of containers-registries.conf(5). */
+/* registries.conf. The sources are those of containers-registries.conf(5). */
 #include "tests/test.h"
 
-#include "nodeagent/image/registry_http.h"
 #include "nodeagent/image/registry_rules.h"
 
 #define PINNED "@sha256:0123456789012345678901234567890123456789012345678901234567890123"
@@ -84,68 +83,11 @@ static void a_key_of_very_many_parts_is_refused(void **)
     assert_string_equal(err.message, "line 1 is not valid TOML");
 }
 
-static void only_the_registry_may_ask_for_the_login(void **state)
-{
-    (void)state;
-    static const struct {
-        const char *url, *first, *second, *last_url;
-        bool gets_login;
-    } rows[] = {
-        {"https://r.test/v2/a", "/x", "/v2/b", "https://r.test/v2/b", true},
-        {"https://r.test/v2/a", "x", "../b/sha256:0", "https://r.test/b/sha256:0", true},
-        {"https://r.test/v2/a", "/x", "https://r.test/b", "https://r.test/b", true},
-        {"https://r.test/v2/a", "/x", "http://r.test/b", "http://r.test/b", false},
-        {"https://r.test/v2/a", "/x", "https://r.test.other/b", "https://r.test.other/b", false},
-        {"https://r.test/v2/a", "/x", "https:/other/b", "https://other/b", false},
-        {"https://r.test/v2/a", "//other/x", "/b", "https://other/b", false},
-        {"https://r.test/v2/a", "https://other:5000/x", "/b", "https://other:5000/b", false},
-        {"https://r.test/v2/a", "https://other:5000/x", "b", "https://other:5000/b", false},
-        {"http://r.test/v2/a", "/x", "http://r.test/b", "http://r.test/b", true},
-        {"http://r.test/v2/a", "/x", "http://r.test:81/b", "http://r.test:81/b", false},
-        /* Only the Locations show these detours. */
-        {"https://r.test/v2/a", "https://other/x", "https://r.test/b", "https://r.test/b", false},
-        {"https://r.test/v2/a", "//other/x", "https://r.test/b", "https://r.test/b", false},
-        {"https://r.test/v2/a", "\f//other/x", "https://r.test/b", "https://r.test/b", false},
-        {"https://r.test/v2/a", "\r//other/x", "https://r.test/b", "https://r.test/b", false},
-        /* Only curl knows of this redirect, and a killed curl says nothing. */
-        {"https://r.test/v2/a", "/x", "/x\r\nHTTP/x: 1\r\nLocation: //other/b", "https://other/b", false},
-        {"https://r.test/v2/a", "/x", "/b", "", false},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct buf text = {0}, errors = {0};
-        buf_printf(&text,
-                   "HTTP/1.1 307 Moved\r\nLocation: %s\r\n\r\nHTTP/1.1 307 Moved\r\nLocation: %s\r\n\r\n"
-                   "HTTP/2 401 \r\nwww-authenticate: Bearer realm=x\r\nwww-authenticate: Basic\r\n\r\n",
-                   rows[i].first, rows[i].second);
-        buf_printf(&errors, "curl: (22) The requested URL returned error: 401\n%s", rows[i].last_url);
-        const struct registry_response r =
-            registry_http_response(buf_slice(&text), buf_slice(&errors), slice_str(rows[i].url));
-
-        assert_int_equal(r.code, 401);
-        assert_slice_equal(r.challenge, rows[i].gets_login ? "Bearer realm=x" : "");
-        assert_slice_equal(r.other_challenge, rows[i].gets_login ? "" : "Bearer realm=x");
-        assert_slice_equal(r.last_url, rows[i].last_url);
-        buf_release(&errors);
-        buf_release(&text);
-    }
-}
-
-static void a_value_cannot_add_an_option_of_curl(void **state)
-{
-    (void)state;
-    struct buf text = {0};
-    registry_http_option(&text, "header", "A: ", SLICE("\\n\"\r\nb"));
-    assert_string_equal(text.data, "header = \"A: \\\\n\\\"b\"\n");
-    buf_release(&text);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(registries_conf_gives_the_sources),
         cmocka_unit_test(a_key_of_very_many_parts_is_refused),
-        cmocka_unit_test(only_the_registry_may_ask_for_the_login),
-        cmocka_unit_test(a_value_cannot_add_an_option_of_curl),
     };
     return RUN_TESTS(tests);
 }
