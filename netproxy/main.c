@@ -6,6 +6,7 @@
 #include "common/kube/client/process.h"
 #include "common/kube/network_parts.h"
 #include "common/mem.h"
+#include "common/nft/nft_holder.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_seed.h"
 #include "netproxy/dns/dns_process.h"
@@ -87,6 +88,9 @@ static int clean_up(const char *dns_address)
         return 2;
     }
     struct uv_env *uv = uv_env_new("netproxy", LOG_WARN);
+    struct err why;
+    if (nft_holder_end(&why) != 0)
+        log_warn(uv_env_env(uv)->log, "cannot delete the locked tables", "reason=\"%s\"", why.message);
     uv_env_add_proc(uv);
     netproxy_cleanup_rules(uv_env_env(uv), stop, uv);
     uv_env_run(uv, NULL, NULL);
@@ -158,6 +162,8 @@ int main(int argc, char **argv)
         {"cleanup", FLAG_BOOL, &cleanup, "remove netproxy's rules, routes and addresses from this host, and exit; must be the first flag, and only --dns-address ADDRESS may follow", 0, NULL},
         {0},
     };
+    if (argc == 1 && strcmp(argv[0], NFT_HOLDER_NAME) == 0)
+        return nft_holder_main();
     if (argc > 1 && strcmp(argv[1], DNS_CHILD_FLAG) == 0)
         return dns_child_main(argc, argv);
     if (argc == 2 && strcmp(argv[1], "--cleanup") == 0)

@@ -10,7 +10,7 @@
  *
  * What a disabled part has left on the host is removed while preparing.
  *
- * Other programs flush the kernel's rules, and reset addresses, routes and sysctls. `inspect` restores what is missing. */
+ * Other programs flush the kernel's rules, and reset addresses, routes and sysctls. repairs.c restores what is missing. */
 #include "common/base.h"
 
 #include "common/closing.h"
@@ -34,13 +34,14 @@
 #include "netproxy/host_settings.h"
 #include "netproxy/parts.h"
 #include "netproxy/services/firewall.h"
-#include "netproxy/policy/bridge_nft.h"
 #include "netproxy/policy/enforcer.h"
 #include "netproxy/services/health_ports.h"
 #include "netproxy/services/iptables.h"
 #include "netproxy/services/model.h"
 #include "netproxy/services/node_balancer.h"
 #include "netproxy/netproxy.h"
+#include "netproxy/repairs.h"
+#include "netproxy/state.h"
 #include "netproxy/services/relays.h"
 #include "netproxy/routes/routes.h"
 #include "netproxy/routes/tunnel_guard.h"
@@ -52,85 +53,6 @@
 #include <stdio.h>
 
 #define TRANSACTION_ELEMENTS 256 /* no more services are added to one that has so many */
-
-enum netproxy_state { NETPROXY_PREPARING, NETPROXY_SERVING, NETPROXY_CLOSING };
-
-/* The rules of one IP family. */
-struct stack {
-    enum ip_family family;
-    struct rule_table book;
-    struct backend *backend;
-    struct handover handover;
-};
-
-struct netproxy {
-    struct env *env;
-    struct kube_client *client;
-    char *node_name, *cidr, *cidr6, *domain, *dns_address; /* cidr, cidr6: of a family that pods have, else NULL */
-    char *former_dns_address; /* with its prefix length, if the DNS is disabled; else NULL */
-    unsigned disabled, returning;
-    bool is_provisional, covers_node;
-    char dns_own[NET_ADDRESS_MAX], dns_listen[NET_ADDRESS_MAX]; /* what clients use; where it listens */
-    struct dns_upstreams upstreams;
-    enum netproxy_state state;
-    struct host_settings *settings; /* NULL: a master without pods */
-    struct route_changes *links;
-    struct nft_keeper *keeper; /* of all nftables tables */
-    struct service_ranges *ranges; /* NULL: another Service proxy runs */
-    uint64_t inspected_ms; /* when the host's links and settings last were */
-    struct dns_probe *dns_probe; /* NULL: no DNS, or another Service proxy may divert the host's queries */
-    struct timer settle, again; /* again: a failed preparation */
-    struct timer forget;        /* connections that lead past what changed */
-    struct informer *services, *slices; /* slices: NULL without DNS and Service proxy */
-    struct informer *nodes;  /* all, for the routes or the DNS endpoint; NULL: neither exists */
-    struct informer *node;   /* only its own, if that was needed before `nodes`; else NULL */
-    bool needs_node;         /* a Service needs its zone or addresses, or a health check its state */
-    bool node_is_leaving;    /* it is being deleted, or the cluster autoscaler is about to */
-    bool awaits_nodes;       /* so `unsynced` counts `nodes` */
-    char *node_zone;         /* that the node says; NULL: none */
-    unsigned unsynced, open; /* open: informers and the server */
-    struct changed_services watched;
-    struct stack stacks[IP_FAMILIES]; /* of the families that pods have, IPv4 first */
-    size_t stack_count;
-    bool has_new_addresses; /* announcer_added has changed since the last commit began */
-    struct mem_pool pool; /* of documents */
-    struct iptables *iptables; /* has the rules of IPv4 if `by_iptables`; else it only takes away what it had */
-    bool by_iptables, committing, others_removed;
-    char *node_ip, *ipvs_scheduler; /* of the userspace and the ipvs mode; of the latter. NULL elsewhere */
-    struct relays *relays; /* NULL: it is not the userspace mode */
-    struct dns_process *dns;       /* NULL: none, or it waits to be started again */
-    unsigned dns_port, dns_served; /* the port that clients use; the one that it listens on */
-    unsigned dns_preferred;        /* the one that it tries first */
-    struct err dns_trouble;
-    struct dns_config *dns_config; /* NULL: no DNS */
-    struct dns_endpoint *dns_endpoint; /* NULL: this node has not been one */
-    char dns_endpoint_address[IP_TEXT_MAX], dns_endpoint_listen[NET_ADDRESS_MAX];
-    struct firewall *firewall; /* NULL: the host's firewall is left alone */
-    bool opens_firewall;
-    struct timer inspect; /* have other programs changed the host's network? */
-    bool inspects_again;  /* a repair has failed */
-    uint64_t repairs;
-    struct announcer *announcer;
-    struct node_balancer node_balancer;
-    struct enforcer *enforcer; /* NULL: disabled, or not confirmed yet */
-    struct warnings warnings;
-    struct health_ports *health_ports;
-    struct uv_env *uv;
-    enum route_mode route_mode;
-    bool masquerades;
-    bool routes_only; /* a master without pods */
-    char *cluster_cidr;
-    struct routes *routes; /* NULL: somebody else keeps them */
-    bool applied;
-    struct err last; /* why the kernel refused, or the machine could not be prepared */
-    unsigned retry_ms;
-    uint64_t syncs, synced_ms;
-    int64_t updated_ms;
-    void (*has_dns_address)(void *arg);
-    void (*is_dns_endpoint)(void *arg, const char *address);
-    void *arg;
-    struct closing close;
-};
 
 static enum ip_family family_of(const char *address) { return strchr(address, ':') == NULL ? IP_V4 : IP_V6; }
 
@@ -155,7 +77,6 @@ static void serve_dns_endpoint(const struct netproxy *n)
 }
 
 static void watch_nodes(struct netproxy *n);
-static int redirect_dns(struct netproxy *n, struct err *reterr);
 
 /* The node goes on responding when it is no longer listed, because proxies learn that later. */
 static void follow_dns_endpoints(struct netproxy *n, const struct json *const *slices, size_t count)
@@ -168,7 +89,7 @@ static void follow_dns_endpoints(struct netproxy *n, const struct json *const *s
     watch_nodes(n);
     n->dns_endpoint = dns_endpoint_new(informer_objects(n->nodes), dns_client_changed, n);
     serve_dns_endpoint(n);
-    if (!has_part(n, PART_SERVICE_PROXY) && redirect_dns(n, &why) != 0)
+    if (!has_part(n, PART_SERVICE_PROXY) && netproxy_redirect_dns(n, &why) != 0)
         log_warn(n->env->log, "the host's own DNS queries go through the other Service proxy", "reason=\"%s\"", why.message);
     if (n->is_dns_endpoint != NULL)
         n->is_dns_endpoint(n->arg, address);
@@ -416,7 +337,7 @@ static void update(struct timer *t)
         loop_timer_start(&n->env->loop, &n->settle, 0);
 }
 
-static void start_update(struct netproxy *n)
+void netproxy_start_update(struct netproxy *n)
 {
     if (n->unsynced > 0 || n->state != NETPROXY_SERVING || timer_armed(&n->settle))
         return;
@@ -449,7 +370,7 @@ static void update_all(void *arg)
 {
     struct netproxy *n = arg;
     changed_services_all(&n->watched);
-    start_update(n);
+    netproxy_start_update(n);
 }
 
 /* The view keeps no other taint than ToBeDeletedByClusterAutoscaler. */
@@ -551,7 +472,7 @@ static void service_changed(void *arg, struct object *old, struct object *new)
     learn_node_for(n, new, NODE_BALANCER_CONDITION);
     learn_node_for(n, new, "\"loadBalancerSourceRanges\"");
     learn_node_for(n, new, MODEL_RANGES_ANNOTATION);
-    start_update(n);
+    netproxy_start_update(n);
 }
 
 static void slice_changed(void *arg, struct object *old, struct object *new)
@@ -559,121 +480,23 @@ static void slice_changed(void *arg, struct object *old, struct object *new)
     struct netproxy *n = arg;
     changed_services_put_slice(&n->watched, old, new);
     learn_node_for(n, new, "\"hints\"");
-    start_update(n);
+    netproxy_start_update(n);
 }
 
 static bool is_applied(void *arg) { return ((const struct netproxy *)arg)->applied; }
 
-/* --- what another program has removed --- */
+/* --- the DNS and the firewall --- */
 
-static void note_repair(void *arg, const char *what)
-{
-    struct netproxy *n = arg;
-    n->repairs++;
-    log_warn(n->env->log, "another program has removed or changed rules: restoring them", "rules=\"%s\"", what);
-}
-
-static void reload_services(void *arg)
-{
-    struct netproxy *n = arg;
-    note_repair(n, "Services");
-    n->applied = false;
-    loop_timer_start(&n->env->loop, &n->settle, 0);
-}
-
-/* Tables that are gone are filled as on a new node, a time slice at a time. One that is still there is replaced whole. */
-static void repair_services(struct netproxy *n)
-{
-    bool any = false, all_gone = !n->by_iptables;
-    for (size_t i = 0; i < n->stack_count; i++) {
-        struct backend *b = n->stacks[i].backend;
-        const bool damaged = backend_is_damaged(b, BACKEND_SERVICES);
-        if (damaged)
-            backend_unload(b);
-        any = any || damaged;
-        all_gone = all_gone && damaged && !backend_is_there(b);
-    }
-    for (size_t i = 0; all_gone && i < n->stack_count; i++)
-        rule_table_release(&n->stacks[i].book);
-    if (all_gone)
-        changed_services_all(&n->watched);
-    if (any)
-        reload_services(n);
-}
-
-static struct backend *dns_backend(const struct netproxy *n)
+struct backend *netproxy_dns_backend(const struct netproxy *n)
 {
     return n->stacks[n->stacks[0].family == family_of(n->dns_address) ? 0 : n->stack_count - 1].backend;
 }
 
-static int redirect_dns(struct netproxy *n, struct err *reterr)
+int netproxy_redirect_dns(struct netproxy *n, struct err *reterr)
 {
     loop_timer_start(&n->env->loop, &n->forget, 0);
-    return backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, n->dns_served, n->dns_endpoint_address,
+    return backend_redirect_dns(netproxy_dns_backend(n), n->dns_address, n->dns_port, n->dns_served, n->dns_endpoint_address,
                                 reterr);
-}
-
-/* Only the API has what these tables are made from, and it may be down for long. */
-static void adopt_guards(const struct netproxy *n)
-{
-    const struct nft_batch tables[] = {
-        {.table = POLICY_NFT_FIRST, .family = IP_V4},  {.table = POLICY_NFT_SECOND, .family = IP_V4},
-        {.table = POLICY_NFT_FIRST, .family = IP_V6},  {.table = POLICY_NFT_SECOND, .family = IP_V6},
-        {.table = BRIDGE_NFT_TABLE, .bridge = true},   {.table = TUNNEL_GUARD_TABLE, .inet = true},
-        {.table = SERVICE_RANGES_TABLE, .inet = true},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
-        struct nft_batch b = tables[i];
-        struct err why;
-        b.keeper = n->keeper;
-        if (nft_keeper_adopt(&b, &why) != 0)
-            log_error(n->env->log, "cannot lock a table of an earlier netproxy", "reason=\"%s\"", why.message);
-    }
-}
-
-/* The tables that are written whole: the adopted ones, and the guards of loopback addresses, Service ranges and tunnels. */
-static int restore_tables(struct netproxy *n, struct err *reterr)
-{
-    const char *table;
-    int rv;
-    nft_keeper_inspect(n->keeper);
-    while ((rv = nft_keeper_restore(n->keeper, &table, reterr)) == 0 && table != NULL)
-        note_repair(n, table);
-    return rv;
-}
-
-static void inspect_rules(struct netproxy *n)
-{
-    struct backend *first = n->stacks[0].backend;
-    struct err why;
-    int rv = restore_tables(n, &why);
-    if (rv == 0 && backend_is_damaged(dns_backend(n), BACKEND_DNS)) {
-        note_repair(n, "DNS port");
-        rv = redirect_dns(n, &why);
-    }
-    for (size_t i = 0; rv == 0 && i < n->stack_count; i++)
-        if (handover_is_damaged(&n->stacks[i].handover)) {
-            note_repair(n, "disabled parts");
-            rv = handover_apply(&n->stacks[i].handover, &why);
-        }
-    if (n->enforcer != NULL && enforcer_repair(n->enforcer))
-        note_repair(n, "network policies");
-    repair_services(n);
-
-    if (netfilter_changed(backend_kernel(first))) {
-        if (n->by_iptables)
-            iptables_check(n->iptables, backend_kernel(first));
-        if (n->firewall != NULL)
-            firewall_check(n->firewall);
-    }
-    if (rv != 0)
-        log_error(n->env->log, "cannot restore the Service rules", "reason=\"%s\" retry_ms=%d", why.message, NETPROXY_RETRY_MIN_MS);
-    n->inspects_again = rv != 0;
-}
-
-static bool can_probe_dns(const struct netproxy *n)
-{
-    return n->dns_probe != NULL && n->dns != NULL && dns_process_serves(n->dns);
 }
 
 static void upstreams_list(const struct netproxy *n, const char *ret[DNS_UPSTREAMS_MAX])
@@ -684,7 +507,7 @@ static void upstreams_list(const struct netproxy *n, const char *ret[DNS_UPSTREA
             ret[count++] = all->addresses[i];
 }
 
-static void follow_resolv_conf(struct netproxy *n)
+void netproxy_follow_resolv_conf(struct netproxy *n)
 {
     const char *list[DNS_UPSTREAMS_MAX] = {0};
     if (n->dns == NULL || !dns_process_serves(n->dns) || !dns_upstreams_refresh(&n->upstreams))
@@ -695,51 +518,6 @@ static void follow_resolv_conf(struct netproxy *n)
         return;
     log_info(n->env->log, "the host's name servers have changed", "first=%s", list[0]);
     dns_process_set_upstreams(n->dns, list);
-}
-
-static void inspect_host(struct netproxy *n)
-{
-    const bool links_changed = route_changes_take(n->links);
-    n->inspected_ms = clock_monotonic_ms(&n->env->clock);
-    if (n->routes != NULL)
-        routes_inspect(n->routes, links_changed);
-    if (n->routes_only)
-        return;
-
-    if (links_changed && announcer_repair(n->announcer))
-        note_repair(n, "load balancer addresses");
-    for (const char *lost; (lost = host_settings_take_lost(n->settings)) != NULL;)
-        note_repair(n, lost);
-    if (host_settings_are_due(n->settings))
-        host_settings_apply(n->settings);
-
-    follow_resolv_conf(n);
-    if (can_probe_dns(n))
-        dns_probe_send(n->dns_probe, n->dns_own);
-    if (iptables_unload_if_draining(n->iptables))
-        start_update(n);
-}
-
-static void inspect(struct timer *t)
-{
-    struct netproxy *n = container_of(t, struct netproxy, inspect);
-    struct err why;
-    if (n->routes_only) {
-        if (restore_tables(n, &why) != 0)
-            log_error(n->env->log, "cannot guard the tunnels", "reason=\"%s\" retry_ms=%d", why.message, ROUTES_INSPECT_MS);
-        inspect_host(n);
-        loop_timer_start(&n->env->loop, t, ROUTES_INSPECT_MS);
-        return;
-    }
-
-    inspect_rules(n);
-    if (n->enforcer != NULL)
-        enforcer_inspect(n->enforcer);
-    if (clock_monotonic_ms(&n->env->clock) - n->inspected_ms >= ROUTES_INSPECT_MS)
-        inspect_host(n);
-    else if (can_probe_dns(n) && !dns_probe_has_begun(n->dns_probe))
-        dns_probe_send(n->dns_probe, n->dns_own);
-    loop_timer_start(&n->env->loop, t, n->inspects_again ? NETPROXY_RETRY_MIN_MS : NETFILTER_POLL_MS);
 }
 
 static void open_firewall(struct netproxy *n)
@@ -794,7 +572,7 @@ static void addresses_listed(void *arg)
 {
     struct netproxy *n = arg;
     n->has_new_addresses = true;
-    start_update(n);
+    netproxy_start_update(n);
 }
 
 static void watch_api(struct netproxy *n)
@@ -815,7 +593,7 @@ static void watch_api(struct netproxy *n)
         (struct announcer_link){neighbor_announce, neighbor_device, host_has_address, addresses_listed, n});
     n->iptables = iptables_new(&(struct iptables_options){
         .balancer_ips = announcer_added(n->announcer, IP_V4),
-        .env = n->env, .cidr = n->cidr, .hides_pods = n->masquerades, .relays = n->relays, .node_ip = n->node_ip, .scheduler = n->ipvs_scheduler, .committed = iptables_committed, .lost = reload_services, .arg = n});
+        .env = n->env, .cidr = n->cidr, .hides_pods = n->masquerades, .relays = n->relays, .node_ip = n->node_ip, .scheduler = n->ipvs_scheduler, .committed = iptables_committed, .lost = repairs_reload_services, .arg = n});
     n->health_ports = health_ports_new(&(struct health_ports_options){
         .env = n->env, .uv = n->uv, .node_name = n->node_name, .healthy = is_applied, .arg = n, .ipv6 = n->cidr6 != NULL});
     if (n->by_iptables && n->stack_count > 1)
@@ -830,7 +608,7 @@ static void watch_api(struct netproxy *n)
         watch_nodes(n);
         n->routes = routes_new(&(struct routes_options){
             .env = n->env, .client = n->client, .nodes = n->nodes, .mode = n->route_mode, .cluster_cidr = n->cluster_cidr, .node_name = n->node_name,
-            .keeper = n->keeper, .repairs = note_repair, .arg = n});
+            .keeper = n->keeper, .repairs = repairs_note, .arg = n});
         n->open++;
     }
     if (has_part(n, PART_SERVICE_PROXY)) {
@@ -928,7 +706,7 @@ static void serve_dns(struct netproxy *n, unsigned port)
     ip_host_port(slice_str(n->dns_address), port, n->dns_listen, sizeof n->dns_listen);
     upstreams_list(n, o.server.upstreams);
     n->dns_served = port;
-    if (redirect_dns(n, &why) != 0) {
+    if (netproxy_redirect_dns(n, &why) != 0) {
         dns_failed(n, &why);
         return;
     }
@@ -1113,15 +891,15 @@ static int routes_only_new(struct env *env, const struct netproxy_options *o, st
     timer_init(&n->settle, update);
     timer_init(&n->forget, forget);
     timer_init(&n->again, prepare_again);
-    timer_init(&n->inspect, inspect);
+    timer_init(&n->inspect, repairs_inspect);
     n->links = route_changes_new(ROUTE_VXLAN_DEVICE);
     n->keeper = nft_keeper_new();
-    adopt_guards(n);
+    repairs_adopt_guards(n, o->holder);
     loop_timer_start(&env->loop, &n->inspect, ROUTES_INSPECT_MS);
     watch_nodes(n);
     n->routes = routes_new(&(struct routes_options){
         .env = env, .client = o->client, .nodes = n->nodes, .mode = route_mode, .cluster_cidr = o->cluster_cidr, .master_address = text,
-        .keeper = n->keeper, .repairs = note_repair, .arg = n});
+        .keeper = n->keeper, .repairs = repairs_note, .arg = n});
     *ret = n;
     return 0;
 }
@@ -1197,10 +975,10 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     timer_init(&n->settle, update);
     timer_init(&n->forget, forget);
     timer_init(&n->again, prepare_again);
-    timer_init(&n->inspect, inspect);
+    timer_init(&n->inspect, repairs_inspect);
     n->links = route_changes_new(ROUTE_VXLAN_DEVICE);
     n->keeper = nft_keeper_ref(backend_keeper(stacks[0].backend));
-    adopt_guards(n);
+    repairs_adopt_guards(n, o->holder);
     n->settings = host_settings_new(&(struct host_settings_options){
         .env = env, .cidr = n->cidr, .cidr6 = n->cidr6, .dns_address = n->dns_address, .former_dns_address = n->former_dns_address,
         .encrypts = route_mode == ROUTE_MODE_WIREGUARD, .hands_over = !has_part(n, PART_SERVICE_PROXY), .conntrack = o->conntrack,

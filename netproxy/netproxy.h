@@ -10,6 +10,7 @@
 
 struct http_exchange;
 struct netproxy;
+struct nft_holder;
 struct uv_env;
 
 #define NETPROXY_SETTLE_MS 50      /* at most one transaction in this time: changes that come together are one */
@@ -19,6 +20,7 @@ struct uv_env;
 struct netproxy_options {
     struct kube_client *client; /* outlives it */
     struct uv_env *uv;          /* for servers */
+    const struct nft_holder *holder; /* NULL: the guard tables are locked only while it runs */
     const char *node_name;
     const char *cluster_cidr;   /* "10.244.0.0/16", "fd00:10:244::/48", or both with ',' */
     const char *cluster_domain; /* "cluster.local" */

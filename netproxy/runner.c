@@ -14,6 +14,7 @@
 #include "common/kube/network_parts.h"
 #include "common/kube/policy_gate.h"
 #include "common/mem.h"
+#include "common/nft/nft_holder.h"
 #include "common/process/health.h"
 #include "common/uv/uv_host_probe.h"
 #include "netproxy/handover.h"
@@ -21,6 +22,7 @@
 #include "netproxy/status_ports.h"
 
 #define MOVE_AGAIN_MS 5000
+#define HOLD_AGAIN_MS 1000
 
 enum { AT_DNS_ADDRESS, AT_ENDPOINT, DNS_METRICS_SERVERS };
 
@@ -30,11 +32,12 @@ struct runner {
     unsigned wanted;     /* the parts to disable */
     bool confirmed;      /* by the API */
     struct netproxy *proxy;
+    struct nft_holder *holder;
     struct policy_gate_key signer;
     struct status_ports *status_ports;
     struct health *dns_metrics[DNS_METRICS_SERVERS]; /* the port "metrics" of the Service kube-dns */
     unsigned stopping;                               /* components that are closing; 0: running */
-    struct timer move;
+    struct timer move, hold;
     struct closing close;
 };
 
@@ -122,6 +125,16 @@ static void move_health(struct timer *t)
 
 /* --- starting and stopping --- */
 
+static void run_holder(struct timer *t)
+{
+    struct runner *r = container_of(t, struct runner, hold);
+    struct env *env = r->options.process->env;
+    struct err why;
+    if (nft_holder_run(r->holder, &why) != 0)
+        log_error(env->log, "cannot keep the tables locked beyond netproxy's exit", "reason=\"%s\"", why.message);
+    loop_timer_start(&env->loop, t, HOLD_AGAIN_MS);
+}
+
 static int start(struct runner *r, struct err *reterr)
 {
     struct netproxy_options *o = &r->options.proxy;
@@ -143,10 +156,12 @@ static void component_closed(void *arg)
     struct err why;
     if (--r->stopping > 0)
         return;
-    if (r->close.begun)
+    if (r->close.begun) {
+        nft_holder_free(r->holder);
         closing_free(r->close, r);
-    else if (start(r, &why) != 0) /* only for an invalid flag that a disabled part has hidden */
+    } else if (start(r, &why) != 0) { /* only for an invalid flag that a disabled part has hidden */
         log_error(r->options.process->env->log, "cannot serve the status ports", "reason=\"%s\"", why.message);
+    }
 }
 
 /* The status ports read the proxy until they are closed. */
@@ -196,8 +211,15 @@ int runner_new(const struct runner_options *o, struct runner **ret, struct err *
     r->options.proxy.arg = r;
     random_fill(&o->process->env->random, &r->signer, sizeof r->signer);
     timer_init(&r->move, move_health);
+    timer_init(&r->hold, run_holder);
     *ret = r; /* also after an error, because ports may be open */
-    const int rv = start(r, reterr);
+    int rv = nft_holder_new(&r->holder, reterr);
+    if (rv != 0)
+        return rv;
+
+    run_holder(&r->hold);
+    r->options.proxy.holder = r->holder;
+    rv = start(r, reterr);
     if (rv == 0 && is_node)
         r->parts = parts_new(o->proxy.client, r->wanted, learned, r);
     return rv;
@@ -207,6 +229,7 @@ void runner_close(struct runner *r, void (*closed)(void *arg), void *arg)
 {
     const bool runs = r->stopping++ == 0;
     closing_begin(&r->close, closed, arg);
+    loop_timer_stop(&r->options.process->env->loop, &r->hold);
     if (runs)
         stop(r);
     parts_close(r->parts, component_closed, r);

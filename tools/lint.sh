@@ -101,7 +101,7 @@ xargs -r grep -nF 'kube_delete(' <<<"$code" | grep -E '^(common|controllers|sche
     grep -vE '^(common/kube/client/(client|deletion)\.[ch]|controllers/engine/executor\.c|scheduler/loop/write\.h):' |
     complain "a deletion without struct kube_deletion: see docs/internals/deletions.md"
 xargs -r grep -nE '^#include <(sys/socket|netinet/in|sys/wait|sys/mount|sched|pthread)\.h>' <<<"$code" |
-    grep -vE '^(common/uv/|common/http/http_|nodeagent/host/host_linux|nodeagent/pull/|common/nft/nft_socket\.c|netproxy/services/conntrack\.c|tools/|tests/|jepsen/)' |
+    grep -vE '^(common/uv/|common/http/http_|nodeagent/host/host_linux|nodeagent/pull/|common/nft/nft_(holder|socket)\.c|netproxy/services/conntrack\.c|tools/|tests/|jepsen/)' |
     complain "a system header outside the implementations of struct env"
 xargs -r grep -nwE 'TODO|FIXME|XXX' <<<"$code" | complain "unfinished"
 sources | xargs -r grep -nIE '/(work|farm)/|deb[i]an\.org|npm[j]s\.' | grep -v '^LICENSE:' | complain "a path of one machine, or a registry's host"

@@ -12,6 +12,7 @@
 #include <libnftnl/udata.h>
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_tables.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define LIST_BYTES_MAX 32768 /* bytes of elements per message; an attribute holds twice as much */
@@ -106,13 +107,14 @@ void nft_replace_table(struct nft_batch *b, const char *comment)
 void nft_replace_guard_table(struct nft_batch *b, const char *comment)
 {
     const char *table = b->table;
-    char copy[NFT_NAME_BYTES];
+    char copy[NFT_NAME_BYTES], marked[COMMENT_BYTES_MAX + 1];
     nft_locked_name(table, copy);
     b->table = copy;
     nft_delete_table(b); /* a ruleset that was saved as JSON may have brought one without an owner */
     b->table = table;
 
-    nft_replace_table(b, comment);
+    (void)snprintf(marked, sizeof marked, NFT_GUARD_MARK "%s", comment); /* a long one is cut */
+    nft_replace_table(b, marked);
     struct nlmsghdr *m = last_message(b);
     mnl_attr_put_u32(m, NFTA_TABLE_FLAGS, htonl(NFT_TABLE_F_OWNER));
     finish(b, m);

@@ -9,11 +9,13 @@
 
 #include <errno.h>
 #include <libmnl/libmnl.h>
+#include <linux/netfilter.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <stdio.h>
 
-#define LOCKED_PREFIX "kube-locked-"
+#define PREFIX "kube-"
+#define LOCKED_PREFIX PREFIX "locked-"
 #define READINGS_MAX 10
 #define PARTS_PER_PAUSE 1000 /* reading them takes a few milliseconds */
 #define NAME_OFFSET (sizeof(struct nlmsghdr) + sizeof(struct nfgenmsg))
@@ -95,8 +97,15 @@ static void notice_others(struct nft_keeper *k, uint32_t own_max)
 
 void nft_locked_name(const char *table, char ret[NFT_NAME_BYTES])
 {
-    const char *dash = strchr(table, '-');
-    (void)snprintf(ret, NFT_NAME_BYTES, LOCKED_PREFIX "%.100s ", dash == NULL ? table : dash + 1);
+    ASSERT(slice_has_prefix(slice_str(table), SLICE(PREFIX)));
+    (void)snprintf(ret, NFT_NAME_BYTES, LOCKED_PREFIX "%.100s ", table + strlen(PREFIX));
+}
+
+uint32_t nft_copy_owner(const struct nlmsghdr *table)
+{
+    const struct slice name = nft_message_text(table, NFTA_TABLE_NAME);
+    const bool is_copy = slice_has_prefix(name, SLICE(LOCKED_PREFIX)) && name.data[name.size - 1] == ' ';
+    return is_copy ? nft_message_number(table, NFTA_TABLE_OWNER) : 0;
 }
 
 static const struct nlmsghdr *next_message(struct slice *messages)
@@ -115,12 +124,12 @@ static bool creates_guard(const struct nlmsghdr *m)
     return is_of_type(m, NFT_MSG_NEWTABLE) && nft_message_number(m, NFTA_TABLE_FLAGS) == NFT_TABLE_F_OWNER;
 }
 
-static void append_for_copy(const struct table *t, const struct nlmsghdr *m, struct buf *out)
+static void append_renamed(const struct nlmsghdr *m, const char *table, struct buf *out)
 {
     const struct nlattr *old = mnl_nlmsg_get_payload_offset(m, sizeof(struct nfgenmsg));
     const size_t begin = out->size;
     char name[NFT_NAME_BYTES] = {};
-    nft_locked_name(t->name, name);
+    (void)snprintf(name, sizeof name, "%s", table); /* the zeros are its padding */
     const struct nlattr new = {.nla_len = (uint16_t)(sizeof new + strlen(name) + 1), .nla_type = NFTA_TABLE_NAME};
 
     buf_append(out, m, NAME_OFFSET);
@@ -133,6 +142,7 @@ static void append_for_copy(const struct table *t, const struct nlmsghdr *m, str
 /* A guard's flags are its last attribute, and only the copy keeps them. */
 static void append_with_copy(struct table *t, const struct nlmsghdr *m, struct buf *out)
 {
+    char copy[NFT_NAME_BYTES];
     buf_append(out, m, m->nlmsg_len);
     if (t == NULL)
         return;
@@ -141,8 +151,10 @@ static void append_with_copy(struct table *t, const struct nlmsghdr *m, struct b
         memset(out->data + out->size - sizeof(uint32_t), 0, sizeof(uint32_t));
         t->will_have_copy = true;
     }
-    if (t->will_have_copy)
-        append_for_copy(t, m, out);
+    if (t->will_have_copy) {
+        nft_locked_name(t->name, copy);
+        append_renamed(m, copy, out);
+    }
     if (is_of_type(m, NFT_MSG_DELTABLE))
         t->will_have_copy = false;
 }
@@ -213,7 +225,7 @@ static void list_message(const struct nlmsghdr *m, void *arg)
 static void list(struct nft_keeper *k, const struct table *t, struct nft_question q, struct listing *l)
 {
     q.protocol = t->protocol;
-    q.table = t->name;
+    q.table = l->table;
     const int rv = nft_socket_ask(&k->socket, &q, list_message, l);
     if (rv != 0 && rv != ENOENT)
         l->error = rv;
@@ -304,33 +316,6 @@ int nft_keeper_put(struct nft_batch *b, struct err *reterr)
     return is_so ? 0 : write_whole(b->keeper, t, reterr);
 }
 
-/* A dump fails if a transaction interrupts it, and misses elements while the kernel resizes their set. So two must agree. */
-int nft_keeper_adopt(struct nft_batch *b, struct err *reterr)
-{
-    if (!nft_keeper_finds(b))
-        return 0;
-
-    struct table *t = table_named(b->keeper, nft_batch_protocol(b), slice_str(b->table));
-    uint64_t former_sum = 0;
-    for (int i = 0; i < READINGS_MAX; i++) {
-        struct listing l = {.table = t->name, .messages = &b->messages};
-        nft_replace_guard_table(b, "kept from an earlier netproxy until the API responds");
-        list_content(b->keeper, t, &l);
-        const uint64_t sum = l.error == 0 ? nft_ledger_sum(&l.ledger) : 0;
-        nft_ledger_release(&l.ledger);
-        if (l.error == 0 && i > 0 && sum == former_sum) {
-            const int rv = nft_keeper_put(b, reterr);
-            if (rv != 0) /* another program owns it; retries would hold up the repair of other tables */
-                buf_release(&t->whole);
-            return rv;
-        }
-
-        former_sum = sum;
-        nft_batch_release(b);
-    }
-    return err_set(reterr, ERR_IO, "cannot read the table %s", b->table);
-}
-
 int nft_keeper_restore(struct nft_keeper *k, const char **ret_table, struct err *reterr)
 {
     *ret_table = NULL;
@@ -348,6 +333,83 @@ bool nft_keeper_finds(const struct nft_batch *b)
 {
     const struct nft_question q = {NFT_MSG_GETTABLE, .protocol = nft_batch_protocol(b), .table = b->table};
     return nft_socket_ask(&b->keeper->socket, &q, NULL, NULL) == 0;
+}
+
+/* --- the tables of an earlier netproxy --- */
+
+/* A dump fails if a transaction interrupts it, and misses elements while the kernel resizes their set. So two must agree. */
+static bool read_steadily(struct nft_keeper *k, const struct table *t, const char *source, struct buf *out)
+{
+    uint64_t former_sum = 0;
+    for (int i = 0; i < READINGS_MAX; i++) {
+        struct listing l = {.table = source, .messages = out};
+        buf_reset(out);
+        list_content(k, t, &l);
+        const uint64_t sum = l.error == 0 ? nft_ledger_sum(&l.ledger) : 0;
+        nft_ledger_release(&l.ledger);
+        if (l.error == 0 && i > 0 && sum == former_sum)
+            return true;
+        former_sum = sum;
+    }
+    return false;
+}
+
+static int adopt(struct nft_keeper *k, struct table *t, struct err *reterr)
+{
+    SCOPED(buf_release) struct buf content = {};
+    char copy[NFT_NAME_BYTES];
+    const struct nlmsghdr *m;
+    nft_locked_name(t->name, copy);
+    if (!read_steadily(k, t, t->has_copy ? copy : t->name, &content))
+        return err_set(reterr, ERR_IO, "cannot read the table %s", t->name);
+
+    struct nft_batch b = {.table = t->name,
+                          .family = t->protocol == NFPROTO_IPV6 ? IP_V6 : IP_V4,
+                          .inet = t->protocol == NFPROTO_INET,
+                          .bridge = t->protocol == NFPROTO_BRIDGE,
+                          .keeper = k};
+    nft_replace_guard_table(&b, "kept from an earlier netproxy until the API responds");
+    for (struct slice rest = buf_slice(&content); (m = next_message(&rest)) != NULL;)
+        append_renamed(m, t->name, &b.messages);
+
+    const int rv = nft_keeper_put(&b, reterr);
+    if (rv != 0) /* another program owns it; retries would hold up the repair of other tables */
+        buf_release(&t->whole);
+    return rv;
+}
+
+static void note_copy(const struct nlmsghdr *m, void *arg)
+{
+    struct nft_keeper *k = arg;
+    const struct nfgenmsg *general = mnl_nlmsg_get_payload(m);
+    if (nft_copy_owner(m) != nft_socket_port(&k->socket))
+        return;
+
+    const struct slice rest = slice_trim(slice_from(nft_message_text(m, NFTA_TABLE_NAME), strlen(LOCKED_PREFIX)));
+    SCOPED_TEXT char *name = mem_printf(PREFIX "%.*s", SLICE_ARGS(rest));
+    table_named(k, general->nfgen_family, slice_str(name))->has_copy = true;
+}
+
+static void note_guard(const struct nlmsghdr *m, void *arg)
+{
+    if (slice_has_prefix(nft_message_text(m, NFTA_TABLE_NAME), SLICE(PREFIX)) &&
+        slice_has_prefix(nft_message_comment(m), SLICE(NFT_GUARD_MARK)))
+        (void)table_of(arg, m); /* that records it */
+}
+
+int nft_keeper_adopt(struct nft_keeper *k, int socket, struct err *reterr)
+{
+    int error = nft_socket_share(&k->socket, socket);
+    if (error == 0)
+        error = nft_socket_tables(&k->socket, note_copy, k);
+    if (error == 0 && k->count == 0)
+        error = nft_socket_tables(&k->socket, note_guard, k);
+
+    int rv = error == 0 ? 0 : err_set_errno(reterr, error, "list the tables of nftables");
+    for (size_t i = 0; i < k->count; i++)
+        if (adopt(k, &k->tables[i], reterr) != 0)
+            rv = ERR_IO;
+    return rv;
 }
 
 /* --- life cycle --- */

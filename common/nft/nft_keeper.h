@@ -2,8 +2,8 @@
  * chains, rules and elements with that record after another program has changed nftables. netproxy owns one.
  *
  * A guard table (nft_replace_guard_table) also gets a locked copy, which belongs to the keeper's socket: no other
- * program can change it, and `nft flush ruleset` skips it. The kernel deletes the copy with that socket, and the table
- * itself stays. So a guard holds through a flush and through a restart. The flag `persist` would need Linux 6.9.
+ * program can change it, and `nft flush ruleset` skips it. nft_holder.h keeps that socket open between two netproxies.
+ * If it closes nevertheless, the kernel deletes the copy, and the table itself stays.
  *
  * nft(8) refuses a whole file that names a locked table, and the output of `nft list ruleset` is often loaded as the
  * host's firewall. So a copy's name ends with a space, which nft prints and does not read. Such a file then names
@@ -14,15 +14,18 @@
 #include "common/base.h"
 #include "common/nft/nft_batch.h"
 
+#define NFT_GUARD_MARK "guard: " /* begins the comment of a guard table */
+
 struct nft_keeper;
+struct nlmsghdr;
 
 struct nft_keeper *nft_keeper_new(void);
 struct nft_keeper *nft_keeper_ref(struct nft_keeper *k);
 void nft_keeper_unref(struct nft_keeper *k);
 
-/* The name of a table's locked copy: "kube-locked-policies-1 " for "kube-policies-1". A batch may add rules to the
- * copy alone under this name. */
+/* The name of a table's locked copy: "kube-locked-policies-1 " for "kube-policies-1". */
 void nft_locked_name(const char *table, char ret[NFT_NAME_BYTES]);
+uint32_t nft_copy_owner(const struct nlmsghdr *table); /* the netlink port; 0: the table is no locked copy */
 
 /* Call it several times a second. It costs one question unless another program has changed nftables. A missing table
  * is noticed at once. Between two comparisons, a table skips one call for each thousand of its parts. */
@@ -34,9 +37,10 @@ bool nft_keeper_is_damaged(const struct nft_keeper *k, const struct nft_batch *b
 /* For a table that is always written whole. `b` names the keeper, and replaces or deletes that one table. It is sent
  * unless the table already is so, and is released. The keeper remembers it, also after an error. */
 int nft_keeper_put(struct nft_batch *b, struct err *reterr);
-/* Puts the guard table that the empty batch `b` names as the kernel has it, if it exists. So it is locked and restored
- * until a batch changes it. It must have no anonymous set. */
-int nft_keeper_adopt(struct nft_batch *b, struct err *reterr);
+/* Makes an unused keeper write through the socket of nft_holder.h, and puts the guard tables as the kernel has them. So
+ * they are locked and restored until a batch changes them. They must have no anonymous set. If the socket owns copies,
+ * only those count, because a saved ruleset may have brought the others. An error concerns one table or all. */
+int nft_keeper_adopt(struct nft_keeper *k, int socket, struct err *reterr);
 /* Writes one such table again that is damaged or was refused. `ret_table` is its name, or NULL if there is none. */
 int nft_keeper_restore(struct nft_keeper *k, const char **ret_table, struct err *reterr);
 bool nft_keeper_finds(const struct nft_batch *b); /* whether the kernel has that table, whichever program wrote it */

@@ -46,6 +46,13 @@ static struct slice text(struct slice payload) { return slice_of(payload.data, s
 
 struct slice nft_message_text(const struct nlmsghdr *m, uint16_t type) { return text(attribute(attributes(m), type)); }
 
+/* It is the first of nft(8)'s notes, after a byte of type and one of size. */
+struct slice nft_message_comment(const struct nlmsghdr *table)
+{
+    const struct slice notes = attribute(attributes(table), NFTA_TABLE_USERDATA);
+    return text(slice_from(notes, MIN(notes.size, 2u)));
+}
+
 uint32_t nft_message_number(const struct nlmsghdr *m, uint16_t type)
 {
     const struct slice payload = attribute(attributes(m), type);

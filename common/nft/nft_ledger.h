@@ -22,6 +22,7 @@ void nft_ledger_release(struct nft_ledger *l);
 
 /* The payload of a message's attribute, without a text's NUL; empty if there is none. */
 struct slice nft_message_text(const struct nlmsghdr *m, uint16_t attribute);
+struct slice nft_message_comment(const struct nlmsghdr *table);
 uint32_t nft_message_number(const struct nlmsghdr *m, uint16_t attribute); /* 0 if there is none */
 /* Appends the request that creates the chain, rule, set or elements of a dump's message. */
 void nft_message_to_request(const struct nlmsghdr *m, struct buf *out);

@@ -234,6 +234,12 @@ static void write_priority(struct nft_batch *b)
     EXPRESSION(b, "meta", {NFTNL_EXPR_META_SREG, FIRST}, {NFTNL_EXPR_META_KEY, NFT_META_PRIORITY});
 }
 
+void nft_do_tag(struct nft_batch *b, uint32_t priority)
+{
+    load_value(b, number_value(b, NFT_PRIORITY, priority), FIRST);
+    write_priority(b);
+}
+
 void nft_do_set_priority(struct nft_batch *b, struct nft_key key, const char *map)
 {
     if (map != NULL)

@@ -37,7 +37,8 @@ void nft_if_local(struct nft_batch *b, enum nft_field field); /* fib saddr|daddr
 void nft_if_in(struct nft_batch *b, struct nft_key key, enum nft_test test, const char *set);
 
 void nft_do_count(struct nft_batch *b);
-void nft_do_mark(struct nft_batch *b, uint32_t bits); /* ct mark set ct mark | BITS */
+void nft_do_mark(struct nft_batch *b, uint32_t bits);    /* ct mark set ct mark | BITS */
+void nft_do_tag(struct nft_batch *b, uint32_t priority); /* meta priority set PRIORITY */
 /* meta priority set KEY map @MAP. Without a map, it is set to the key, and to 0 without fields. */
 void nft_do_set_priority(struct nft_batch *b, struct nft_key key, const char *map);
 

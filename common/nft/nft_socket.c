@@ -6,6 +6,7 @@
 #include "common/nft/nft_socket.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <libmnl/libmnl.h>
 #include <libnftnl/common.h>
 #include <linux/netfilter/nf_tables.h>
@@ -13,18 +14,22 @@
 
 #define RESPONSE_BYTES 32768 /* the kernel fills no larger datagram of a dump */
 #define QUESTION_BYTES 1024
+#define DUMPS_MAX 100
 
-static int socket_open(struct nft_socket *s)
+static int socket_use(struct nft_socket *s, struct mnl_socket *mnl)
 {
-    if (s->mnl != NULL)
-        return 0;
-    s->mnl = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    s->mnl = mnl;
     if (s->mnl == NULL)
         return errno;
 
     /* Otherwise an error that quotes a large message is truncated. */
     (void)mnl_socket_setsockopt(s->mnl, NETLINK_CAP_ACK, &(int){1}, sizeof(int));
     return 0;
+}
+
+static int socket_open(struct nft_socket *s)
+{
+    return s->mnl != NULL ? 0 : socket_use(s, mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC | SOCK_NONBLOCK));
 }
 
 struct reader {
@@ -42,11 +47,8 @@ static int read_message(const struct nlmsghdr *m, void *arg)
 
 /* The kernel has queued its response when the send returns, and the next part of a dump when a receive returns. All of
  * it is read, so that none is taken for the next response. ENOBUFS precedes the errors that did fit. */
-static int exchange(struct nft_socket *s, struct slice request, struct reader reader)
+static int receive(struct nft_socket *s, struct reader reader)
 {
-    if (mnl_socket_sendto(s->mnl, request.data, request.size) < 0)
-        return errno;
-
     char *bytes = mem_alloc(RESPONSE_BYTES);
     int first = 0;
     for (bool more = true; more;) {
@@ -60,6 +62,23 @@ static int exchange(struct nft_socket *s, struct slice request, struct reader re
     mem_free(bytes);
     return first;
 }
+
+static int exchange(struct nft_socket *s, struct slice request, struct reader reader)
+{
+    return mnl_socket_sendto(s->mnl, request.data, request.size) < 0 ? errno : receive(s, reader);
+}
+
+int nft_socket_share(struct nft_socket *s, int fd)
+{
+    ASSERT(s->mnl == NULL);
+    const int duplicate = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    const int rv = duplicate < 0 ? errno : socket_use(s, mnl_socket_fdopen(duplicate));
+    if (rv == 0)
+        (void)receive(s, (struct reader){}); /* its errors are those of another process */
+    return rv;
+}
+
+uint32_t nft_socket_port(const struct nft_socket *s) { return mnl_socket_get_portid(s->mnl); }
 
 int nft_socket_transact(struct nft_socket *s, struct slice messages)
 {
@@ -96,6 +115,14 @@ int nft_socket_ask(struct nft_socket *s, const struct nft_question *q,
     if (q->set != NULL)
         mnl_attr_put_strz(m, NFTA_SET_ELEM_LIST_SET, q->set);
     return exchange(s, slice_of(m, m->nlmsg_len), (struct reader){each, arg});
+}
+
+int nft_socket_tables(struct nft_socket *s, void (*each)(const struct nlmsghdr *m, void *arg), void *arg)
+{
+    int rv = EINTR;
+    for (int i = 0; rv == EINTR && i < DUMPS_MAX; i++)
+        rv = nft_socket_ask(s, &(struct nft_question){NFT_MSG_GETTABLE, .dumps = true}, each, arg);
+    return rv;
 }
 
 void nft_socket_release(struct nft_socket *s)

@@ -1,4 +1,4 @@
-/* A netlink socket for nf_tables. Calls return when the kernel has responded. nft_batch.c and nft_keeper.c call this. */
+/* A netlink socket for nf_tables. Calls return when the kernel has responded. Only this directory calls it. */
 #ifndef COMMON_NFT_NFT_SOCKET_H
 #define COMMON_NFT_NFT_SOCKET_H
 
@@ -10,6 +10,11 @@ struct nlmsghdr;
 struct nft_socket {
     struct mnl_socket *mnl;
 };
+
+/* Makes an unused `s` a duplicate of that socket, and drops the responses that a killed process has left in it. Returns
+ * 0 or an errno. */
+int nft_socket_share(struct nft_socket *s, int fd);
+uint32_t nft_socket_port(const struct nft_socket *s); /* the socket must be shared */
 
 /* Sends the messages as one transaction. Returns 0 or an errno. */
 int nft_socket_transact(struct nft_socket *s, struct slice messages);
@@ -27,6 +32,9 @@ struct nft_question {
 int nft_socket_ask(struct nft_socket *s, const struct nft_question *q,
                    void (*each)(const struct nlmsghdr *m, void *arg), void *arg);
 
-void nft_socket_release(struct nft_socket *s); /* the kernel deletes the tables that it owns */
+/* The same for the tables of all families. It repeats an interrupted dump, so `each` may get a table twice. */
+int nft_socket_tables(struct nft_socket *s, void (*each)(const struct nlmsghdr *m, void *arg), void *arg);
+
+void nft_socket_release(struct nft_socket *s); /* the kernel deletes its tables with its last duplicate */
 
 #endif

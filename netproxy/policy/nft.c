@@ -22,7 +22,8 @@
 #define NODE_GUARD "node-guard"
 #define AFTER_IPVS (NFT_AT_SRCNAT + 10) /* which takes the packets for Services out of the input hook */
 #define DNS_PORT 53
-#define UNROUTED 255 /* the hop limit of neighbor discovery (RFC 4861) */
+#define LAST_PACKET 0x6b650001 /* a priority; the kernel resets that of a packet that leaves a pod */
+#define UNROUTED 255           /* the hop limit of neighbor discovery (RFC 4861) */
 
 static const char *const table_names[] = {POLICY_NFT_FIRST, POLICY_NFT_SECOND};
 static const char *const direction_names[POLICY_DIRECTIONS] = {"ingress", "egress"};
@@ -36,17 +37,28 @@ static const enum nft_field guarded[POLICY_DIRECTIONS] = {NFT_SERVER, NFT_CLIENT
 
 /* --- the table --- */
 
-/* When a connection becomes forbidden, one more packet of the server passes. The client's reply and the server's
- * next packet are then reset, so both ends notice. Otherwise a client that only reads would wait forever. */
-static void write_denial(struct nft_batch *b, const char *chain, uint32_t mark)
+static void if_established_reply(struct nft_batch *b, const char *chain)
 {
     nft_rule(b, chain);
     nft_if_number(b, NFT_L4PROTO, NFT_IS, NFT_TCP);
     nft_if_any_bit(b, NFT_CONNECTION_STATE, NFT_STATE_ESTABLISHED);
     nft_if_number(b, NFT_CONNECTION_DIRECTION, NFT_IS, NFT_DIRECTION_REPLY);
+}
+
+/* When a connection becomes forbidden, one more packet of the server passes. The client's reply and the server's
+ * next packet are then reset, so both ends notice. Otherwise a client that only reads would wait forever. That packet
+ * must pass both the table and its locked copy, so the first of them tags it. */
+static void write_denial(struct nft_batch *b, const char *chain, uint32_t mark)
+{
+    if_established_reply(b, chain);
     nft_if_bits(b, NFT_CONNECTION_MARK, mark, 0);
     nft_do_mark(b, mark);
+    nft_do_tag(b, LAST_PACKET);
     nft_then_accept(b);
+    if_established_reply(b, chain);
+    nft_if_number(b, NFT_PRIORITY, NFT_IS, LAST_PACKET);
+    nft_then_accept(b);
+
     nft_rule(b, chain);
     nft_if_number(b, NFT_L4PROTO, NFT_IS, NFT_TCP);
     nft_if_any_bit(b, NFT_CONNECTION_STATE, NFT_STATE_ESTABLISHED);
@@ -105,26 +117,9 @@ static void write_guard(struct nft_batch *b, enum policy_direction direction, co
     nft_then_drop(b);
 }
 
-/* The table's locked copy has the same rules, and must not take the server's last packet (write_denial). */
-static void add_hook(struct nft_batch *b, const char *chain, enum nft_hook hook, int priority)
-{
-    const char *table = b->table;
-    char copy[NFT_NAME_BYTES];
-    nft_add_base_chain(b, chain, "filter", hook, priority);
-
-    nft_locked_name(table, copy);
-    b->table = copy;
-    nft_rule(b, chain);
-    nft_if_number(b, NFT_L4PROTO, NFT_IS, NFT_TCP);
-    nft_if_any_bit(b, NFT_CONNECTION_STATE, NFT_STATE_ESTABLISHED);
-    nft_if_number(b, NFT_CONNECTION_DIRECTION, NFT_IS, NFT_DIRECTION_REPLY);
-    nft_then_accept(b);
-    b->table = table;
-}
-
 static void write_hook(struct nft_batch *b, enum policy_direction direction)
 {
-    add_hook(b, parts[direction].guard, NFT_FORWARD, NFT_AT_FILTER + (int)direction);
+    nft_add_base_chain(b, parts[direction].guard, "filter", NFT_FORWARD, NFT_AT_FILTER + (int)direction);
     write_guard(b, direction, parts[direction].guard);
 }
 
@@ -156,7 +151,7 @@ static void write_dns_guard(struct nft_batch *b, const struct ip *dns)
 
 static void write_node_hook(const struct policy_nft *n, struct nft_batch *b)
 {
-    add_hook(b, NODE_GUARD, NFT_INPUT, AFTER_IPVS);
+    nft_add_base_chain(b, NODE_GUARD, "filter", NFT_INPUT, AFTER_IPVS);
     if (covers_dns(n))
         write_dns_guard(b, &n->node.dns);
     if (n->node.relays) {

@@ -112,6 +112,13 @@ check_users() {
     [ "$(pid_of apiserver)" = "$pid" ] || fail "the apiserver was restarted"
 }
 
+check_locks() {
+    on systemctl stop keelson-netproxy && on nft flush ruleset || fail "stop netproxy, and flush"
+    expect "the locked tables of a stopped netproxy" kube-locked-service-ranges "$(on nft list tables)"
+    on systemctl start keelson-netproxy || fail "start netproxy"
+    until_output 10 "its successor's holder" '^1$' on pgrep -cx keelson-locks
+}
+
 upgrade_and_roll_back() { # the current package
     local out
     step "$suite: a host of the older release"
@@ -124,6 +131,7 @@ upgrade_and_roll_back() { # the current package
     step "$suite: after an upgrade each unit reads only its own keys"
     change_release "$1" upgraded
     check_users
+    check_locks
     check_ingress
     check_ingress_without_landlock
     until_output 60 "the API server's sandbox has the archive" '\.changes$' kubectl get --raw /keelson.io/v1/archive/files
@@ -132,6 +140,7 @@ upgrade_and_roll_back() { # the current package
 
     step "$suite: after a rollback the older release has all data"
     change_release older.deb rolled-back
+    refuse_output "the tables" kube-locked on nft list tables
     expect "the store's user" '^keelson-raftstore$' "$(user_of raftstore)"
     until_output 30 "HAProxy's user" '^keelson-ingress$' haproxy_users
     kubectl get secret upgraded >/dev/null || fail "a write of the new release is lost"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Nothing gets round NetworkPolicies: no container starts before they are in force, no frame but a pod's own IP packets
 # crosses the bridge, and a new pod inherits nothing with its address. Needs root.
+#   OLD=DIRECTORY: it ends with the netproxy of an earlier release
 own_mounts=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/frames.bash
@@ -21,6 +22,10 @@ policy() { # namespace, spec
 create() { kubectl create -f - >/dev/null || fail "create"; }
 address() { kubectl get pod -n "${1%/*}" "${1#*/}" -o 'jsonpath={.status.podIP}'; }
 process_of() { cut -d' ' -f1 "$CLUSTER_DIR/pids/node-1.$1"; }
+end_netproxy() { # signal
+    netproxy=$(process_of netproxy)
+    kill "$1" "$netproxy" && until_true 10 "netproxy exits" test ! -e "/proc/$netproxy/fd/0"
+}
 says() { cut -d' ' -f4- "$data"/logs/pods/*_"$1"_*/"${2:-c}"/*.log | xargs; } # name, container; also without a status
 
 step "pods that run before the first policy"
@@ -37,6 +42,9 @@ for name in default/web default/other closed/shy; do enter_pod "$name"; done
 pod_process[node]=$(process_of netproxy)
 pod_mac[node]=$(nsenter -t "${pod_process[node]}" -n ip -j link show cni0 | jq -r '.[0].address')
 report_frames node serve
+node_namespace=/run/netns/$(ip netns identify "${pod_process[node]}")
+on_node() { nsenter --net="$node_namespace" "$@"; }
+{ echo "flush ruleset" && on_node nft list ruleset; } >"$work/nftables.conf" || fail "save the ruleset"
 
 to_web='[{"to": [{"ipBlock": {"cidr": "'$web'/32"}}]}]'
 {
@@ -120,7 +128,7 @@ until_output 30 "both wait" 'heir.*paused' waits
 until_output 30 "a pod in the host's network starts" runs says host
 expect "the heir" '^0$' "$(kubectl get pod -n inward heir -o 'jsonpath={.status.containerStatuses[0].restartCount}')"
 kubectl exec other -- curl -sf "$web:8080" >/dev/null || fail "running pods do not reach each other"
-kill -9 "$netproxy" && until_true 10 "netproxy exits" test ! -e "/proc/$netproxy/fd/0"
+end_netproxy -KILL
 
 step "another user confirms every pod at netproxy's port"
 impostor='
@@ -166,8 +174,7 @@ pod default unrelated 'echo runs; exec demo' | create
 until_output 30 "a pod of another namespace starts" runs says unrelated
 stays_in_force "the corrupt policy"
 
-netproxy=$(process_of netproxy)
-kill "$netproxy" && until_true 10 "netproxy exits" test ! -e "/proc/$netproxy/fd/0"
+end_netproxy -TERM
 keelson start node-1 >/dev/null || fail "start node-1"
 until_output 20 "its list fails" "$key is corrupt" cat "$CLUSTER_DIR/logs/node-1.netproxy.log"
 stays_in_force "the corrupt policy after the restart"
@@ -193,3 +200,46 @@ until_output 60 "the Node says why it is not ready" '^False .*modprobe br_netfil
 expect "the pod" ContainerCreating "$(kubectl get pod -n picky moduleless)"
 nsenter -t "$(process_of netproxy)" -n -m umount /proc/sys/net/bridge || fail "show the module"
 was_guarded moduleless
+
+step "the firewall is reloaded while netproxy and the API are down"
+enter_pod picky/mute
+asks() { nsenter -n -t "${pod_process[$1]}" curl -sf -m "$3" -o /dev/null "$2:8080"; } # pod, address, seconds
+is_guarded() {
+    asks picky/mute "$web" 20 || fail "$1: the allowed server does not respond"
+    asks default/web "$other" 20 || fail "$1: the bystanders do not reach each other"
+    ! asks picky/mute "$other" 0.5 || fail "$1: the denied server responds"
+}
+holders() { on_node ss -Hxlp | grep -oP '"keelson-locks",pid=\K[0-9]+' | xargs; }
+has_new_holder() { [[ $(holders) =~ ^[0-9]+$ && ${BASH_REMATCH[0]} != "$holder" ]]; }
+read -r apiserver _ <"$CLUSTER_DIR/pids/master-1.apiserver"
+cp "/proc/$(process_of netproxy)/cmdline" "$work/netproxy-words" || fail "its arguments"
+kill -STOP "$apiserver" && end_netproxy -KILL
+is_guarded "without netproxy"
+on_node nft flush ruleset || fail "flush"
+is_guarded "after a flush"
+on_node nft -f "$work/nftables.conf" || fail "load the ruleset"
+is_guarded "with a ruleset from before the policies"
+
+holder=$(holders)
+keelson start node-1 >/dev/null || fail "start node-1"
+until_output 20 "the next netproxy restores the originals" 'kube-policies' on_node nft list tables
+until_true 20 "it replaces the holder" has_new_holder
+holder=$(holders)
+kill -9 "$holder" && until_true 20 "and a killed one" has_new_holder
+end_netproxy -TERM
+on_node nft flush ruleset || fail "flush"
+is_guarded "after a stop and a flush"
+
+step "the next netproxy enforces a change"
+kill -CONT "$apiserver"
+if [ -n "${OLD:-}" ]; then
+    mapfile -d '' words <"$work/netproxy-words"
+    (cd "$CLUSTER_DIR" && exec nsenter --net="$node_namespace" "$OLD/netproxy" "${words[@]:1}") &>"$work/old.log" &
+    helpers+=($!)
+else
+    keelson start node-1 >/dev/null || fail "start node-1"
+fi
+until_true 60 "the API is back" \
+    kubectl patch networkpolicy -n picky p --type merge -p "{\"spec\": {\"egress\": ${to_web/$web/$other}}}"
+until_true 60 "the other server responds" asks picky/mute "$other" 1
+! asks picky/mute "$web" 0.5 || fail "the former server responds"

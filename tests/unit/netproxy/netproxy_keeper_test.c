@@ -4,11 +4,20 @@
 #include "tests/support/permissions.h"
 
 #include "common/mem.h"
+#include "common/nft/nft_holder.h"
 #include "netproxy/policy/nft.h"
 #include "netproxy/services/backend.h"
 
+#include <linux/netfilter/nf_tables.h>
+#include <linux/netfilter/nfnetlink.h>
+#include <linux/netlink.h>
+#include <linux/securebits.h>
 #include <sched.h>
 #include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 static bool succeeds(const char *command)
 {
@@ -201,8 +210,10 @@ static void an_adopted_table_is_locked_and_restored_until_it_is_replaced(void **
 
     assert_ok(backend_new("10.244.0.0/16", &next.backend, NULL));
     struct nft_keeper *k = backend_keeper(next.backend);
-    assert_ok(nft_keeper_adopt(&(struct nft_batch){.table = POLICY_NFT_FIRST, .keeper = k}, NULL));
-    assert_ok(nft_keeper_adopt(&(struct nft_batch){.table = POLICY_NFT_SECOND, .keeper = k}, NULL));
+    struct nft_holder *holder;
+    assert_ok(nft_holder_new(&holder, NULL));
+    assert_ok(nft_keeper_adopt(k, nft_holder_socket(holder), NULL));
+    nft_holder_free(holder);
     run("nft flush ruleset");
     assert_true(guards("kube-locked-policies-1"));
     nft_keeper_inspect(k);
@@ -220,14 +231,142 @@ static void an_adopted_table_is_locked_and_restored_until_it_is_replaced(void **
     backend_free(next.backend);
 }
 
-int main(void)
+/* --- between two netproxies --- */
+
+static struct nft_holder *start_netproxy(struct policy_nft *n)
 {
+    struct nft_holder *holder;
+    assert_ok(backend_new("10.244.0.0/16", &n->backend, NULL));
+    assert_ok(nft_holder_new(&holder, NULL));
+    assert_ok(nft_holder_run(holder, NULL));
+    assert_ok(nft_keeper_adopt(backend_keeper(n->backend), nft_holder_socket(holder), NULL));
+    return holder;
+}
+
+static void stop_netproxy(struct policy_nft *n, struct nft_holder *holder)
+{
+    policy_nft_release(n);
+    backend_free(n->backend);
+    nft_holder_free(holder);
+    *n = (struct policy_nft){};
+}
+
+static void await_holder(void)
+{
+    int status;
+    alarm(60);
+    assert_true(wait(&status) > 0);
+    alarm(0);
+    assert_int_equal(status, 0);
+}
+
+/* As a netproxy does that is killed during a dump. */
+static void leave_responses(const struct nft_holder *holder)
+{
+    const struct {
+        struct nlmsghdr header;
+        struct nfgenmsg general;
+    } dump = {{sizeof dump, NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETRULE, NLM_F_REQUEST | NLM_F_DUMP, 0, 0}, {}};
+    assert_int_equal(send(nft_holder_socket(holder), &dump, sizeof dump, 0), sizeof dump);
+}
+
+static void the_next_netproxy_takes_over_the_locks_and_ignores_a_saved_table(void **state UNUSED)
+{
+    struct policy_nft n = {};
+    skip_unless_permitted(unshare(CLONE_NEWNET) == 0, "network namespaces");
+    struct nft_holder *holder = start_netproxy(&n);
+    write_policies(&n);
+    write_policies(&n);
+    leave_responses(holder);
+    stop_netproxy(&n, holder);
+
+    run("saved=$(nft list table ip kube-policies-2 | sed s/kube-policies-2/kube-policies-1/) && "
+        "printf 'flush ruleset\\n%s\\n' \"$saved\" | nft -f -");
+    assert_true(guards("kube-locked-policies-2"));
+
+    holder = start_netproxy(&n);
+    await_holder();
+    assert_true(guards("kube-policies-2"));
+    assert_true(guards("kube-locked-policies-2"));
+    assert_false(guards("kube-locked-policies-1"));
+
+    assert_ok(policy_nft_clear(&n, NULL));
+    run("test -z \"$(nft list tables)\"");
+    stop_netproxy(&n, holder);
+    await_holder(); /* it has nothing to hold */
+}
+
+static void a_cleanup_ends_the_holder(void **state UNUSED)
+{
+    struct policy_nft n = {};
+    skip_unless_permitted(unshare(CLONE_NEWNET) == 0, "network namespaces");
+    struct nft_holder *holder = start_netproxy(&n);
+    write_policies(&n);
+    stop_netproxy(&n, holder);
+
+    assert_ok(nft_holder_end(NULL));
+    assert_false(guards("kube-locked-policies-1"));
+    await_holder();
+    assert_ok(nft_holder_end(NULL));
+}
+
+static void another_user_neither_gets_the_socket_nor_ends_the_holder(void **state UNUSED)
+{
+    struct policy_nft n = {};
+    int status;
+    skip_unless_permitted(unshare(CLONE_NEWNET) == 0, "network namespaces");
+    struct nft_holder *holder = start_netproxy(&n);
+    write_policies(&n);
+    stop_netproxy(&n, holder);
+
+    const pid_t user = fork();
+    if (user == 0) /* it keeps its capabilities, which it needs to find the holder */
+        _exit(prctl(PR_SET_SECUREBITS, SECBIT_NO_SETUID_FIXUP) != 0 || setuid(65534) != 0 ||
+              nft_holder_end(NULL) != ERR_BUSY);
+    assert_int_equal(waitpid(user, &status, 0), user);
+    assert_int_equal(status, 0);
+    assert_true(guards("kube-locked-policies-1"));
+
+    assert_ok(nft_holder_end(NULL));
+    await_holder();
+}
+
+/* Release 1.2.0 knows no holder. The e2e script policy_guards can run the real one. */
+static void a_netproxy_without_the_socket_ends_the_holder(void **state UNUSED)
+{
+    struct policy_nft n = {};
+    char name[16];
+    skip_unless_permitted(unshare(CLONE_NEWNET) == 0, "network namespaces");
+    struct nft_holder *holder = start_netproxy(&n);
+    write_policies(&n);
+    stop_netproxy(&n, holder);
+
+    assert_ok(prctl(PR_GET_NAME, name) | prctl(PR_SET_NAME, "netproxy"));
+    for (int i = 0; i < 1000 && guards("kube-locked-policies-1"); i++) {
+        struct nft_batch b = {.table = "kube-proxy"};
+        nft_replace_table(&b, "of another release");
+        assert_ok(nft_batch_commit(&b, NULL));
+    }
+    assert_ok(prctl(PR_SET_NAME, name));
+    await_holder();
+    assert_true(guards("kube-policies-1"));
+}
+
+int main(int, char **argv)
+{
+    if (strcmp(argv[0], NFT_HOLDER_NAME) == 0)
+        return nft_holder_main();
+
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(other_tables_and_remembered_clients_are_no_damage),
         cmocka_unit_test(every_kind_of_change_is_damage),
         cmocka_unit_test(policies_hold_through_a_flush_a_repair_and_an_exit),
         cmocka_unit_test(a_saved_ruleset_loads_beside_the_locks),
         cmocka_unit_test(an_adopted_table_is_locked_and_restored_until_it_is_replaced),
+        cmocka_unit_test(the_next_netproxy_takes_over_the_locks_and_ignores_a_saved_table),
+        cmocka_unit_test(a_cleanup_ends_the_holder),
+        cmocka_unit_test(another_user_neither_gets_the_socket_nor_ends_the_holder),
+        cmocka_unit_test(a_netproxy_without_the_socket_ends_the_holder),
     };
     return RUN_TESTS(tests);
 }
