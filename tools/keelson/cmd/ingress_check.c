@@ -157,7 +157,7 @@ static void check_file(const char *file, bool is_named, struct tally *t)
     const int error = strcmp(file, "-") == 0 ? fd_read_all(STDIN_FILENO, (size_t)DIRECTORY_BYTES_MAX, &text) : 0;
     const int rv = error != 0               ? err_set_errno(&why, error, "read")
                    : strcmp(file, "-") == 0 ? 0
-                                            : directory_read(file, &text, &why);
+                                            : directory_read(file, NULL, &text, &why);
     if (rv != 0 || (documents_parse(d, buf_slice(&text), &objects, &why) != 0 &&
                     (is_named || memmem(text.data, text.size, "Ingress", strlen("Ingress")) != NULL))) {
         if (text.size > 0 && memmem(text.data, text.size, "Secret", strlen("Secret")) != NULL)

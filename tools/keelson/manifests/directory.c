@@ -35,16 +35,20 @@ static struct json *add_entry(struct json_doc *d, struct json *files, const char
     return file;
 }
 
+static char *version_of(const struct stat *s)
+{
+    return mem_printf("%ju %jd %jd.%ld", (uintmax_t)s->st_ino, (intmax_t)s->st_size, (intmax_t)s->st_ctim.tv_sec,
+                      s->st_ctim.tv_nsec);
+}
+
 static void add_file(struct json_doc *d, struct json *files, const FTSENT *e)
 {
     const struct stat *s = e->fts_statp;
     struct json *file = add_entry(d, files, e->fts_path, NULL);
-    char *version = mem_printf("%ju %jd %jd.%ld", (uintmax_t)s->st_ino, (intmax_t)s->st_size,
-                               (intmax_t)s->st_ctim.tv_sec, s->st_ctim.tv_nsec);
+    SCOPED_TEXT char *version = version_of(s);
     json_set_int(d, file, "modified", s->st_mtime);
     json_set_int(d, file, "changed", s->st_ctime);
     json_set_str(d, file, "version", version);
-    mem_free(version);
 }
 
 static void visit(struct json_doc *d, struct json *files, const FTSENT *e, off_t *bytes_left)
@@ -120,7 +124,15 @@ static bool has_writer(int fd)
     return type != NFS_SUPER_MAGIC && type != CIFS_SUPER_MAGIC && type != SMB2_SUPER_MAGIC;
 }
 
-int directory_read(const char *path, struct buf *out, struct err *reterr)
+/* On NFS and SMB, a listing can come from a cache, which only opening the file refreshes. */
+static bool has_version(int fd, const char *version)
+{
+    struct stat s;
+    SCOPED_TEXT char *now = fstat(fd, &s) == 0 ? version_of(&s) : NULL;
+    return now != NULL && strcmp(now, version) == 0;
+}
+
+int directory_read(const char *path, const char *version, struct buf *out, struct err *reterr)
 {
     const int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
@@ -128,8 +140,11 @@ int directory_read(const char *path, struct buf *out, struct err *reterr)
 
     const bool is_busy = has_writer(fd);
     const int error = is_busy ? 0 : fd_read_all(fd, (size_t)DIRECTORY_BYTES_MAX, out);
+    const bool has_changed = version != NULL && !has_version(fd, version);
     (void)close(fd); /* it was only read */
     if (is_busy)
         return err_set(reterr, ERR_BUSY, "a process has it open for writing, so it may be incomplete");
-    return error == 0 ? 0 : err_set_errno(reterr, error, "read");
+    if (error != 0)
+        return err_set_errno(reterr, error, "read");
+    return has_changed ? err_set(reterr, ERR_BUSY, "it has just changed, so it may be incomplete") : 0;
 }

@@ -15,7 +15,8 @@
  *   version    a text that changes with the file's content
  *   changed    when it was last written or renamed, in Unix seconds */
 struct json *directory_list(struct json_doc *d, const char *directory);
-/* ERR_BUSY: a process of this host has the file open for writing. */
-int directory_read(const char *path, struct buf *out, struct err *reterr);
+/* ERR_BUSY: a process of this host has the file open for writing, or it no longer has the listing's `version`, which may
+ * be NULL. */
+int directory_read(const char *path, const char *version, struct buf *out, struct err *reterr);
 
 #endif

@@ -150,7 +150,7 @@ static void read_file(struct pass *p, const struct json *file)
     struct err why;
     if (json_get(file, "error") != NULL) {
         problem(p, path, "", json_string_at(file, "error").data);
-    } else if (directory_read(path, &text, &why) != 0) {
+    } else if (directory_read(path, json_string_at(file, "version").data, &text, &why) != 0) {
         problem(p, path, "", why.message);
         p->leaves_work = true; /* the listing does not show that a writer has closed it */
     } else if (documents_parse(p->d, buf_slice(&text), &objects, &why) != 0) {
