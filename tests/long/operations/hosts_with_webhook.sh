@@ -63,9 +63,9 @@ expect "the join" "$refusal .*frozen" "$out"
 remove_both
 until_output 90 "its supervisor reserves its names" '^master.h1 master.h2$' reserved
 
-step "a witness joins, and a node does not"
+step "a witness joins, and a node with labels does not"
 dead_webhook 'configmaps, nodes'
-is_refused dead.example.com 3 "${node[@]}" --host n3
+is_refused dead.example.com 3 "${node[@]}" --host n3 --config "$work/config"
 succeeds 3 "${master[@]/--master/--witness}" --host h3
 expect "its name" '^master.h1 master.h2 master.h3$' "$(reserved)"
 kubectl delete validatingwebhookconfiguration dead >/dev/null || fail "delete the webhook"
@@ -92,9 +92,15 @@ expect "the restore" "^ready: " "$out"
 use 2
 until_output 60 "status names the refusal" frozen host 2 status
 
-step "the master repeats the writes"
-remove_both
-until_output 90 "the former master's names are free" '^master.h1$' reserved
+step "the master repeats the writes, and spares a witness that is joining under the former master's name"
+claim() { kubectl -n kube-node-lease annotate lease h2 "keelson.io/joining$1" >/dev/null || fail "the claim"; }
+kubectl delete validatingwebhookconfiguration dead >/dev/null || fail "delete the webhook"
+claim "=$network.3 $(date +%s)"
+kubectl delete validatingadmissionpolicybinding frozen >/dev/null || fail "delete the policy"
+until_output 90 "status names the join" "while a host joins" host 2 status
+expect "its name" '^master.h1 master.h2$' "$(reserved)"
+claim -
+until_output 150 "the former master's names are free" '^master.h1$' reserved
 until_output 30 "cluster-info" "server: https://$network.2:6443" \
     kubectl -n kube-public get configmap cluster-info -o yaml
 until_output 30 "the Endpoints" "^$network.2$" endpoints

@@ -10,6 +10,8 @@
 #include "tools/keelson/install/claim.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/membership/membership.h"
+#include "tools/keelson/membership/reserved.h"
+#include "tools/keelson/settings/settings.h"
 
 #define RENEWAL_MS 20000 /* twice the interval at which an agent renews its Lease */
 #define LOOK_MS 500
@@ -100,5 +102,29 @@ int names_check_copy(const struct cluster *c, struct err *reterr)
                       "and join under another name",
                       m->name, host);
     mem_free(host);
+    return rv;
+}
+
+/* A witness reserves its names before it is a member, and cannot repeat that. It holds the claim until it is one. */
+static int free_under_claim(struct api *a, const struct cluster *c, const char *name, struct err *reterr)
+{
+    struct cluster former = *c;
+    (void)snprintf(former.host.name, sizeof former.host.name, "%s", name); /* a master has written it */
+    int rv = claim_take(a, &former, reterr);
+    if (rv == 0)
+        rv = reserved_remove_if_former(a, c, name, reterr);
+    claim_release(a, &former);
+    return rv;
+}
+
+int names_free_former(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    SCOPED(buf_release) struct buf names = {};
+    SCOPED(buf_release) struct buf name = {};
+    int rv = reserved_list_former(a, c, &names, reterr);
+    for (struct slice rest = buf_slice(&names); (rv == 0 || rv == ERR_EXISTS) && list_next(&rest, &name);) {
+        const int freed = free_under_claim(a, c, name.data, reterr);
+        rv = freed != 0 ? freed : rv;
+    }
     return rv;
 }

@@ -1,4 +1,4 @@
-/* Refuses a name that another host of the cluster has, for `keelson join`. */
+/* Refuses a name that another host of the cluster has, for `keelson join`, and frees the names of former masters. */
 #ifndef TOOLS_KEELSON_INSTALL_NAMES_H
 #define TOOLS_KEELSON_INSTALL_NAMES_H
 
@@ -13,5 +13,7 @@ int names_check_node(struct api *a, const struct cluster *c, struct err *reterr)
 int names_check_master(const struct cluster *c, struct err *reterr);
 /* For a master or a witness that moves. ERR_EXISTS: it is a copy of one that still runs. */
 int names_check_copy(const struct cluster *c, struct err *reterr);
+/* After a restore or a recovery. ERR_EXISTS: a host is joining under such a name. */
+int names_free_former(struct api *a, const struct cluster *c, struct err *reterr);
 
 #endif

@@ -12,7 +12,7 @@
 #include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/install/token.h"
 #include "tools/keelson/install/wait.h"
-#include "tools/keelson/membership/reserved.h"
+#include "tools/keelson/install/names.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/cluster/keelson_host.h"
@@ -186,11 +186,15 @@ static int publish_all_permissions(struct api *a, const struct cluster *c, struc
 
 static int publish_cluster(struct api *a, const struct cluster *c, bool is_repair, struct err *reterr)
 {
-    int rv = is_repair ? reserved_remove_former(a, c, reterr) : 0;
-    if (rv == 0)
+    int rv = is_repair ? names_free_former(a, c, reterr) : 0;
+    const bool awaits_join = rv == ERR_EXISTS; /* which may need the other writes */
+    if (rv == 0 || awaits_join)
         rv = publish_all_permissions(a, c, reterr);
     if (rv == 0)
         rv = install_publish_ca(a, c, reterr);
+    if (rv == 0 && awaits_join)
+        rv =
+            err_set(reterr, ERR_UNAVAILABLE, "a former master's names stay reserved while a host joins under its name");
     if (rv == 0)
         state_remove(c, UNPUBLISHED_FILE);
     return rv;

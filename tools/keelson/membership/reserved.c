@@ -6,6 +6,7 @@
 #include "tools/keelson/store/members.h"
 #include "tools/keelson/pki/serving_certificates.h"
 #include "tools/keelson/membership/reserved.h"
+#include "tools/keelson/settings/settings.h"
 
 #define MAPS "/api/v1/namespaces/kube-system/configmaps"
 
@@ -62,33 +63,42 @@ static bool may_be_member(const struct members_state *s, struct slice host)
     return false;
 }
 
-/* Without `host`, it removes all masters that are not in `kept`. */
-static int remove_masters(struct api *a, const char *host, const struct members_state *kept, struct err *reterr)
+int reserved_list_former(struct api *a, const struct cluster *c, struct buf *out, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *data = json_ensure_object(d, patch, "data"), *map;
-    int status = api_request(a, "GET", MAPS "/" HOST_RESERVED_NAMES, NULL, d, &map, reterr);
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    struct members_state s;
+    struct json *map;
+    const int rv = members_fetch_confirmed(c, &s, reterr);
+    if (rv != 0)
+        return rv;
+
+    const int status = api_request(a, "GET", MAPS "/" HOST_RESERVED_NAMES, NULL, d, &map, reterr);
     for (struct json_iterator i = json_iterate(json_get(map, "data")); status == 200 && json_next(&i);) {
         if (!slice_has_prefix(i.key, SLICE(HOST_RESERVED_MASTER)))
             continue;
         const struct slice name = slice_from(i.key, strlen(HOST_RESERVED_MASTER));
-        if (host != NULL ? slice_is(name, host) : !may_be_member(kept, name))
-            json_set(d, data, i.key.data, json_new_null(d));
+        if (!may_be_member(&s, name))
+            list_append(out, name);
     }
-    if (json_size(data) > 0)
-        status = api_request(a, "PATCH", MAPS "/" HOST_RESERVED_NAMES, patch, d, &map, reterr);
-    json_doc_free(d);
     return status == 404 ? 0 : api_result(status, reterr);
 }
 
 int reserved_remove(struct api *a, const char *host, struct err *reterr)
 {
-    return remove_masters(a, host, NULL, reterr);
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED_TEXT char *key = mem_printf(HOST_RESERVED_MASTER "%s", host);
+    struct json *patch = json_new_object(d), *map;
+    json_set(d, json_ensure_object(d, patch, "data"), key, json_new_null(d));
+
+    int status = api_request(a, "GET", MAPS "/" HOST_RESERVED_NAMES, NULL, d, &map, reterr);
+    if (status == 200 && json_get(json_get(map, "data"), key) != NULL)
+        status = api_request(a, "PATCH", MAPS "/" HOST_RESERVED_NAMES, patch, d, &map, reterr);
+    return status == 404 ? 0 : api_result(status, reterr);
 }
 
-int reserved_remove_former(struct api *a, const struct cluster *c, struct err *reterr)
+int reserved_remove_if_former(struct api *a, const struct cluster *c, const char *host, struct err *reterr)
 {
     struct members_state s;
     const int rv = members_fetch_confirmed(c, &s, reterr);
-    return rv == 0 ? remove_masters(a, NULL, &s, reterr) : rv;
+    return rv != 0 || may_be_member(&s, slice_str(host)) ? rv : reserved_remove(a, host, reterr);
 }
