@@ -102,6 +102,16 @@ def objects():
         *service("calls", 8005),
         *service("pair", 8001, [POD, "192.0.2.11"]),
         *service("empty", 8001, []),
+        *service("later", 8443, []),
+        secret("bob", {"ca.crt": read("ca.crt"), "tls.crt": read("bob.crt"), "tls.key": read("bob.key")}),
+        ingress(
+            "verified-later",
+            "/=later",
+            backend_protocol="HTTPS",
+            proxy_ssl_secret="default/bob",
+            proxy_ssl_verify="on",
+            proxy_ssl_name="pod.internal",
+        ),
         *service("own", 8003, namespace="tenant"),
         external("far", "far.outside.test"),
         external("near", "near.outside.test"),
@@ -465,8 +475,8 @@ def grpc_streams():
         for message in messages:
             sizes.append(len(message))
             yield message
-        if message == b"stop":  # not earlier: HAProxy 2.6 cancels a call that ends while its client is sending
-            context.abort(grpc.StatusCode.ALREADY_EXISTS, "stopped")
+            if message == b"stop":
+                context.abort(grpc.StatusCode.ALREADY_EXISTS, "stopped")
 
     def call(*messages):
         """Sends each message only after the response to the previous one."""
@@ -488,8 +498,9 @@ def grpc_streams():
         messages = [letter * 500 for letter in [b"a", b"b", b"c"]]  # with their echoes, they would exceed the limit
         got = call(*messages)
         that(got[:2] == (messages, grpc.StatusCode.OK), f"a stream: {len(got[0])} messages, {got[1:]}")
-        got = call(b"a", b"stop")
-        that(got == ([b"a", b"stop"], grpc.StatusCode.ALREADY_EXISTS, "stopped"), f"a status in trailers: {got}")
+        for more in [[], [b"more"]] * 10:  # with more, the client is still sending when the call ends
+            got = call(b"a", b"stop", *more)
+            that(got == ([b"a", b"stop"], grpc.StatusCode.ALREADY_EXISTS, "stopped"), f"a status in trailers: {got}")
         got = call(b"a", b"x" * 2048)
         that(got[0] == [b"a"] and got[1] != grpc.StatusCode.OK, f"a stream above the limit: {got}")
         that(2048 not in sizes, "a pod has received a message above the limit")
@@ -698,7 +709,17 @@ def changes():
     apply([ingress("added")], "delete")
     until("a deleted Ingress", lambda: get("added.test/x").seen.get("pod") == "three")
     certificate_changes()
+    added_pods()
     that(get_metric("keelson_ingress_loads_total") == before, "a rule, a Service or a certificate has reloaded HAProxy")
+
+
+def added_pods():
+    """They get the settings of their backends, although no configuration has them."""
+    serve("third", 8001, "192.0.2.12")
+    apply([service("later", 8443)[1], service("pair", 8001, ["192.0.2.11", "192.0.2.12"])[1]], "replace")
+    until("the first pod", lambda: "bob" in get("verified-later.test/").seen.get("peer", ""))
+    until("the replaced pod", lambda: pods_of("sticky.test/shop", count=6).keys() == {"second", "third"})
+    sessions()
 
 
 def certificate_changes():

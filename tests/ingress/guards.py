@@ -294,13 +294,12 @@ def outside_login(history):
 
 
 def missing_resolver(history):
-    """HAProxy 2.6 itself refuses this, and no object changes when the cause goes."""
+    """HAProxy starts without name servers, and the login stays closed."""
     history.set("resolver", "missing")
     guard_admin(history, "outside")
     history.check()
     history.set("resolver", "good")
-    if plain(HOST, "/admin")[0] != 403:  # a later version has started without name servers
-        history.restart()
+    history.restart()
 
 
 def deleted_login(history):
