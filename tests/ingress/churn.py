@@ -230,6 +230,7 @@ async def main() -> int:
             kinds = collections.Counter(fault.partition(":")[0] for fault in faults)
             print(*faults[:12], f"FAILED with SEED={seed}: {dict(kinds)}", sep="\n")
             break
+        print(f"  SEED={seed} passes", flush=True)
 
     print(f"  from SEED={first}: {get_metric('loads') - loads} reloads, {dict(sorted(counts.items()))}")
     return int(bool(faults))
