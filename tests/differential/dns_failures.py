@@ -157,6 +157,7 @@ def observe(server: tuple[str, int], case: tuple[str, str, str]) -> dict:
 
 def observe_all(server: tuple[str, int], cases: list) -> dict:
     """The silences come last, because they make a server seem dead."""
+    asked.clear()
     silent = [case for case in cases if case[0] in SILENCES]
     seen = {case: observe(server, case) for case in cases if case not in silent}
     with concurrent.futures.ThreadPoolExecutor(len(silent) + 1) as pool:
@@ -202,7 +203,7 @@ def from_keelson(ports: list[int], cases: list) -> dict:
 
 
 def expected(real: dict, case: tuple[str, str, str], is_alone: bool) -> dict:
-    """An ExternalName is truncated and cached as its target is. CoreDNS 1.8.4 hides the one, and always does the other."""
+    """An ExternalName is truncated and cached as its target is. In CoreDNS 1.8.4 it is always whole and cached."""
     wanted = real[case]
     for key in [case[0], case[:2], case[::2]] * is_alone:
         wanted = wanted | NOT_AS_1_8.get(key, {})

@@ -31,7 +31,8 @@ ingress() { # namespace, hosts…; it redirects to its namespace's name
         echo "{\"apiVersion\": \"networking.k8s.io/v1\", \"kind\": \"Ingress\", \"metadata\": {\"namespace\": \"$1\",
             \"name\": \"$host\", \"annotations\": {\"nginx.ingress.kubernetes.io/permanent-redirect\": \"http://$1\"}},
             \"spec\": {\"rules\": [{\"host\": \"$host\", \"http\": {\"paths\": [{\"path\": \"/\",
-            \"pathType\": \"Prefix\", \"backend\": {\"service\": {\"name\": \"none\", \"port\": {\"number\": 80}}}}]}}]}}"
+            \"pathType\": \"Prefix\",
+            \"backend\": {\"service\": {\"name\": \"none\", \"port\": {\"number\": 80}}}}]}}]}}"
     done
 }
 create() { ingress "$@" | kubectl create -f - >/dev/null || fail "the Ingresses of $1"; }

@@ -45,6 +45,7 @@ crt=$(<"$work/a.crt") key=$(<"$work/a.key") broken=$'-----BEGIN CERTIFICATE-----
     secret other-key "$crt"$'\n'"$(<"$work/b.key")" "$key"
     route bad-route /poison # older than its Gateway, which must not get the blame
     ingress first /
+    ingress changed /old
     ingress bad /poison
     ingress long / "{\"secretName\":\"$long\"}"
     ingress behind-key / '{"secretName":"behind-key"}'
@@ -85,13 +86,13 @@ step "HAProxy restarts from its last good files while it cannot start with the n
 touch "$work/frozen" # a backend with new settings needs a reload
 {
     echo '{"apiVersion":"v1","kind":"Service","metadata":{"name":"slow","annotations":{"keelson.io/response-timeout":"5m"}},"spec":{"ports":[{"port":80}]}}'
-    ingress newer / | sed 's/"none"/"slow"/'
-} | kubectl create -f - >/dev/null || fail "create"
+    ingress changed /newer | sed 's/"none"/"slow"/' # a new host would follow the reload, after its record
+} | kubectl apply -f - >/dev/null 2>&1 || fail "apply"
 until_output 60 "the load fails" 'cannot update HAProxy.*frozen' cat "$work/ingress.log"
 pid=$(haproxy_pid) && kill -9 "$pid" || fail "HAProxy does not run"
 restarted() { local now && now=$(haproxy_pid) && [ "$now" != "$pid" ] && responds 503 first.example/; }
 until_true 60 "it serves again" restarted
-responds 404 newer.example/ || fail "the new Ingress is served"
+responds 404 changed.example/newer || fail "the new path is served"
 
 step "after a reboot it serves the last good files, although the first new ones are refused"
 is_gone() { ! haproxy_pid; }
@@ -105,10 +106,10 @@ reboot() { # URL of the API. Only the stored configuration is synced, so the oth
 reboot "$api"
 until_output 60 "the load fails" 'cannot update HAProxy.*frozen' cat "$work/ingress.log"
 until_true 60 "it serves again" restarted
-responds 404 newer.example/ || fail "the new Ingress is served"
+responds 404 changed.example/newer || fail "the new path is served"
 expect "the mode of the stored keys" '^600$' "$(stat -c %a "$state/last-good.pem")"
 rm "$work/frozen"
-until_true 60 "and then the new Ingress" responds 503 newer.example/
+until_true 60 "and then the new path" responds 503 changed.example/newer
 
 step "without the API it serves the last routes, certificates and endpoints"
 endpoints() { # port

@@ -46,7 +46,8 @@ addressType: IPv4
 ports: [{port: 8080}]
 endpoints: [{addresses: [192.0.2.10]}]
 YAML
-kubectl annotate ingressclass keelson keelson.io/isolate-hosts=true >/dev/null && kubectl create namespace rival >/dev/null &&
+kubectl annotate ingressclass keelson keelson.io/isolate-hosts=true >/dev/null &&
+    kubectl create namespace rival >/dev/null &&
     kubectl -n rival create ingress older --rule='parked.test/*=none:80' >/dev/null || fail "the rival"
 kubectl create secret generic users --from-literal=auth="ann:$(openssl passwd -6 secret)" >/dev/null &&
     kubectl create ingress shop --rule='shop.test/*=web:80' >/dev/null &&

@@ -60,7 +60,7 @@ static int list_gateway_kind(struct api *api, const char *resource, struct json_
                              struct err *reterr)
 {
     SCOPED_TEXT char *path =
-        mem_printf("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/%s." GATEWAY_GROUP, resource);
+        kube_path("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/%s." GATEWAY_GROUP, resource);
     struct json *definition = NULL;
     const int rv = get_if_present(api, path, d, &definition, reterr);
     if (rv != 0 || gateway_served_version(definition).size == 0)
