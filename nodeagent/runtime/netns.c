@@ -4,6 +4,7 @@
 #include "common/base.h"
 #include "nodeagent/runtime/netns.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -15,6 +16,7 @@
 #include "nodeagent/host/host.h"
 #include "nodeagent/runtime/cni_config.h"
 #include "nodeagent/runtime/recovery.h"
+#include "nodeagent/runtime/runtime_work.h"
 
 #define RECORD_BYTES_MAX (1024 * 1024)
 #define RATE_MIN 1000 /* bits per second; both limits are Kubernetes' */
@@ -161,21 +163,38 @@ static unsigned timeout_ms(const struct netns_call *c)
     return c->portmap_only ? NETNS_REPAIR_TIMEOUT_MS : c->o->request_ms * (c->adding ? 2 : 1);
 }
 
-/* A plugin answers with {"ips": [{"address": "10.244.1.2/24"}]}, or {"msg": …} and an exit code. */
+/* The specification's error is {"msg": …, "details": …} on standard output. Plugins also write plain text, to either stream. */
+static void put_cause(const struct netns_call *c, const struct json *answer, struct buf *out)
+{
+    const struct slice message = json_string_at(answer, "msg"), errors = runtime_words(&c->run.errors);
+    const struct slice other = errors.size > 0 ? errors : runtime_words(&c->run.output);
+    const struct slice parts[] = {message.size > 0 ? message : other, json_string_at(answer, "details")};
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++)
+        if (parts[i].size > 0)
+            buf_printf(out, ": %.*s", SLICE_ARGS(parts[i]));
+}
+
+/* A plugin that succeeds answers with {"ips": [{"address": "10.244.1.2/24"}]}. */
 static int answer_read(struct netns_call *c, const struct proc_exit *exit)
 {
+    const char *name = strrchr(c->program, '/') + 1;
     struct json *answer = NULL;
-    int rv = c->run.output.size == 0 ? 0 : json_parse(c->doc, buf_slice(&c->run.output), &answer, NULL);
-    if (exit->signal != 0)
-        return err_set(&c->err, ERR_TIMEOUT, "network plugin did not respond within %u s (see --runtime-request-timeout)", timeout_ms(c) / 1000);
-    if (exit->code != 0) {
-        struct slice message = json_string(json_get(answer, "msg"));
-        return err_set(&c->err, ERR_UNAVAILABLE, "network plugin: %.*s", (int)MIN(message.size, (size_t)300),
-                       message.data == NULL ? "no message" : message.data);
+    (void)json_parse(c->doc, buf_slice(&c->run.output), &answer, NULL); /* it may print nothing, or plain text */
+    if (exit->signal == 0 && exit->code == 0) {
+        c->result = c->adding && answer != NULL ? answer : c->result;
+        return 0;
     }
-    if (c->adding && rv == 0 && answer != NULL)
-        c->result = answer;
-    return 0;
+    if (exit->signal == SIGKILL && clock_monotonic_ms(&c->env->clock) >= c->late_ms)
+        return err_set(&c->err, ERR_TIMEOUT, "network plugin \"%s\" did not respond within %u s (see --runtime-request-timeout)",
+                       name, timeout_ms(c) / 1000);
+
+    SCOPED(buf_release) struct buf cause = {};
+    if (exit->signal != 0)
+        buf_printf(&cause, "was killed by signal %d", exit->signal);
+    else
+        buf_printf(&cause, "failed with exit code %d", exit->code);
+    put_cause(c, answer, &cause);
+    return err_set(&c->err, ERR_UNAVAILABLE, "network plugin \"%s\" %s", name, cause.data);
 }
 
 static void put_conf(const struct netns_call *c, const struct json *plugin, struct buf *out)
@@ -234,6 +253,7 @@ static void run_plugin(struct netns_call *c, const struct json *plugin)
     c->run = (struct proc_run){.argv = c->argv, .environment = (const char *const *)c->environment,
                                .input = buf_slice(&c->conf), .stdout_fd = -1, .stderr_fd = -1,
                                .timeout_ms = timeout_ms(c), .done = on_done, .data = c};
+    c->late_ms = clock_monotonic_ms(&c->env->clock) + timeout_ms(c) * 9ull / 10; /* the loop's timers may be early */
     proc_run(&c->env->proc, &c->run);
 }
 

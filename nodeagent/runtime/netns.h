@@ -32,6 +32,7 @@ struct netns_call {
     struct env *env; /* of this file, like all that follows */
     const struct netns_options *o;
     struct proc_run run;
+    uint64_t late_ms;                     /* from this monotonic time on, a SIGKILL is the timeout of `run` */
     struct json_doc *doc;                 /* of the next three */
     struct json *network, *ports, *result; /* result: what the last plugin of an add has answered; NULL: nobody has */
     struct json *bandwidth, *annotations;  /* for plugins with these capabilities; NULL: none */
