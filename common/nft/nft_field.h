@@ -23,6 +23,7 @@ enum nft_field {
     NFT_NFPROTO,
     NFT_L4PROTO,
     NFT_PRIORITY,
+    NFT_PACKET_MARK,
     NFT_IIF,
     NFT_OIF,
     NFT_IIFNAME,

@@ -222,6 +222,13 @@ void nft_if_in(struct nft_batch *b, struct nft_key key, enum nft_test test, cons
 
 void nft_do_count(struct nft_batch *b) { expression(b, "counter", &(struct attribute){0}); }
 
+void nft_do_packet_mark(struct nft_batch *b, uint32_t mask, uint32_t bits)
+{
+    const enum nft_field mark = NFT_PACKET_MARK;
+    load_masked(b, mark, number_value(b, mark, ~mask), number_value(b, mark, bits));
+    EXPRESSION(b, "meta", {NFTNL_EXPR_META_SREG, FIRST}, {NFTNL_EXPR_META_KEY, NFT_META_MARK});
+}
+
 void nft_do_mark(struct nft_batch *b, uint32_t bits)
 {
     const enum nft_field mark = NFT_CONNECTION_MARK;

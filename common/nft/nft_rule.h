@@ -36,6 +36,7 @@ void nft_if_network(struct nft_batch *b, enum nft_field field, enum nft_test tes
 void nft_if_local(struct nft_batch *b, enum nft_field field); /* fib saddr|daddr type local */
 void nft_if_in(struct nft_batch *b, struct nft_key key, enum nft_test test, const char *set);
 
+void nft_do_packet_mark(struct nft_batch *b, uint32_t mask, uint32_t bits); /* sets those bits of `meta mark` */
 void nft_do_count(struct nft_batch *b);
 void nft_do_mark(struct nft_batch *b, uint32_t bits);    /* ct mark set ct mark | BITS */
 void nft_do_tag(struct nft_batch *b, uint32_t priority); /* meta priority set PRIORITY */

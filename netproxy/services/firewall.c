@@ -44,14 +44,15 @@ struct firewall {
 
 /* --- changes --- */
 
-/* The mark covers connections to a Service where neither end is a pod, such as from a node port to another host. */
+/* The mark covers connections to a Service where neither end is a pod, such as from a node port to another host. The
+ * rules have only matches that iptables still reads after nft has saved and loaded them. */
 void firewall_changes(const struct firewall_needs *needs, struct slice listing, bool rewrite, struct buf *out)
 {
     static const char *const protocols[] = {"udp", "tcp"};
     struct buf rules = {0}, changes = {0};
     buf_printf(&rules,
                "-A KEELSON-FORWARD -s %s -j ACCEPT\n-A KEELSON-FORWARD -d %s -j ACCEPT\n"
-               "-A KEELSON-FORWARD -m connmark --mark %#x/%#x -j ACCEPT\n",
+               "-A KEELSON-FORWARD -m mark --mark %#x/%#x -j ACCEPT\n",
                needs->cidr, needs->cidr, BACKEND_MASQUERADE, BACKEND_MASQUERADE);
     iptables_chain_put(listing, "FORWARD", "KEELSON-FORWARD", buf_slice(&rules), rewrite, &changes);
     buf_reset(&rules);

@@ -152,6 +152,17 @@ static void hide_host(struct nft_batch *b, const char *chain)
     nft_then_goto(b, "reject-chain");
 }
 
+/* KEELSON-FORWARD accepts by the packet mark, because iptables cannot read a rule for the connection mark once nft has
+ * saved and loaded it. The packet has that mark only around the firewall's chain: VPNs route by marks. */
+static void mark_for_firewall(struct nft_batch *b, const char *chain, int priority, uint32_t bits)
+{
+    nft_add_base_chain(b, chain, "filter", NFT_FORWARD, priority);
+    nft_rule(b, chain);
+    nft_if_bits(b, NFT_CONNECTION_MARK, BACKEND_MASQUERADE, BACKEND_MASQUERADE);
+    nft_do_packet_mark(b, BACKEND_MASQUERADE, bits);
+    nft_rule_end(b);
+}
+
 static void add_dnat_hook(struct nft_batch *b, enum nft_hook hook, const char *target, int priority)
 {
     const char *chain = hook == NFT_OUTPUT ? "nat-output" : "nat-prerouting";
@@ -210,6 +221,8 @@ void nft_tables_services(struct nft_batch *b, const char *masqueraded_pods)
     hide_host(b, "filter-input");
     add_filter_hook(b, "filter-forward", NFT_FORWARD);
     reject_other_ports(b, "filter-forward");
+    mark_for_firewall(b, "before-firewall", NFT_AT_FILTER - 1, BACKEND_MASQUERADE);
+    mark_for_firewall(b, "after-firewall", NFT_AT_FILTER + 1, 0);
     add_filter_hook(b, "filter-output", NFT_OUTPUT);
     nft_add_base_chain(b, "filter-output-translated", "filter", NFT_OUTPUT, NFT_AT_FILTER);
     reject_other_ports(b, "filter-output-translated");

@@ -5,7 +5,7 @@
 
 #define OWN_RULES                                                                                                      \
     "-A KEELSON-FORWARD -s 10.244.0.0/16 -j ACCEPT\n-A KEELSON-FORWARD -d 10.244.0.0/16 -j ACCEPT\n"                   \
-    "-A KEELSON-FORWARD -m connmark --mark 0x4000/0x4000 -j ACCEPT\n"
+    "-A KEELSON-FORWARD -m mark --mark 0x4000/0x4000 -j ACCEPT\n"
 #define INPUT_DONE "-A INPUT -j KEELSON-INPUT\n"
 #define JUMP "-A FORWARD -j KEELSON-FORWARD\n"
 #define WRITTEN(lines) "*filter\n:KEELSON-FORWARD - [0:0]\n" OWN_RULES lines "COMMIT\n"
