@@ -21,21 +21,8 @@ struct cleanup {
     void *arg;
 };
 
-/* Pods that were killed leave the rules of CNI's portmap and the devices of its bandwidth plugin. Other users of
- * portmap, such as podman, keep their rules and the shared chains. */
+/* Pods that were killed leave the devices of CNI's bandwidth plugin. */
 static const char plugins_remove_script[] =
-    "for t in iptables ip6tables; do\n"
-    "    $t-save | grep -q '^:CNI-HOSTPORT-DNAT ' || continue\n"
-    "    $t-save -t nat | awk '\n"
-    "        /^-A CNI-HOSTPORT-DNAT .*name: ..keelson.. / { own[$NF]; sub(/^-A/, \"-D\"); print; next }\n"
-    "        /^-A CNI-HOSTPORT-DNAT / { others = 1 }\n"
-    "        /^-A [A-Z]+ .*-j CNI-HOSTPORT-/ { sub(/^-A/, \"-D\"); jumps = jumps $0 \"\\n\" }\n"
-    "        /^:CNI-HOSTPORT-/ { shared[substr($1, 2)] }\n"
-    "        BEGIN { print \"*nat\" }\n"
-    "        END { if (!others) { printf \"%s\", jumps; for (c in shared) own[c] }\n"
-    "            for (c in own) print \"-F \" c; for (c in own) print \"-X \" c; print \"COMMIT\" }' |\n"
-    "        $t-restore -w 10 --noflush\n"
-    "done\n"
     "for d in $(ip -o link show type ifb | grep -oE ' bwp[0-9a-f]+'); do ip link del $d; done\n";
 
 static void delete_table(const struct cleanup *c, struct nft_batch b)

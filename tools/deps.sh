@@ -93,6 +93,7 @@ clients() {
     [ "$VERSION_ID" = 13 ] || "$here/haproxy_carry.sh" || return
     [ "$what" != run ] && [ "$what" != packages ] || return 0
     "$here/deps_clients.sh" && "$here/deps_kube.sh" "${what/tests/all}" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
+        "$here/deps_nft.sh" &&
         { [ "$what" != bench ] || "$here/deps_etcd_clients.sh"; } &&
         { [ "$what" != long ] || { "$here/deps_etcd_clients.sh" && "$here/deps_python_client.sh" && "$here/deps_hosts.sh" && "$here/deps_glibc.sh"; }; } &&
         { [ "$what" != long ] || "$here/deps_operator.sh"; } &&

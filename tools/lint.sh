@@ -72,7 +72,7 @@ home 'curl/' 'nodeagent/pull/transfer\.c'
 home 'sodium\.h' 'apiserver/encryption/secretbox\.c'
 home 'systemd/' 'nodeagent/host/host_linux_(logind|slices)\.c|tests/.*'
 home 'toml\+\+/' 'nodeagent/image/toml_json\.cc'
-home 'libnetfilter_conntrack/' 'netproxy/services/conntrack\.c'
+home 'libnetfilter_conntrack/' 'common/nft/conntrack\.c'
 home 'crypt\.h' 'common/crypto/password\.c'
 home 'msgpack' 'common/encoding/wire/pack\.c'
 home 'zlib\.h' 'common/http/spdy\.c|tests/.*'
@@ -81,7 +81,7 @@ home 'lz4' '(common/encoding/compressor|raftstore/(log/snapfile|archive/file))\.
 home 'xxhash' '(raftstore/state/mvcc_hash|common/table_hash)\.c|tests/explore/.*'
 home 'nftables/' '' # it parses other programs' tables, and crashes on some
 home 'libnftnl/' 'common/nft/nft_(batch|ledger|rule|socket)\.c'
-home 'libmnl/' '(common/uv/uv_(netfilter|pod_ports|route_changes)|common/nft/nft_[a-z]+|netproxy/services/conntrack)\.c'
+home 'libmnl/' '(common/uv/uv_(netfilter|pod_ports|route_changes)|common/nft/(nft_[a-z]+|conntrack))\.c'
 home 'nghttp2/' 'common/http/http2/[a-z0-9]+\.c|tests/.*'
 home 'ldns/' 'netproxy/dns/dns_wire\.c'
 home 'pcre2\.h' 'common/kube/ingress_nginx\.c'
@@ -101,7 +101,7 @@ xargs -r grep -nF 'kube_delete(' <<<"$code" | grep -E '^(common|controllers|sche
     grep -vE '^(common/kube/client/(client|deletion)\.[ch]|controllers/engine/executor\.c|scheduler/loop/write\.h):' |
     complain "a deletion without struct kube_deletion: see docs/internals/deletions.md"
 xargs -r grep -nE '^#include <(sys/socket|netinet/in|sys/wait|sys/mount|sched|pthread)\.h>' <<<"$code" |
-    grep -vE '^(common/uv/|common/http/http_|nodeagent/host/host_linux|nodeagent/pull/|common/nft/nft_(holder|socket)\.c|netproxy/services/conntrack\.c|tools/|tests/|jepsen/)' |
+    grep -vE '^(common/uv/|common/http/http_|nodeagent/host/host_linux|nodeagent/pull/|common/nft/(nft_holder|nft_socket|conntrack)\.c|tools/|tests/|jepsen/)' |
     complain "a system header outside the implementations of struct env"
 xargs -r grep -nwE 'TODO|FIXME|XXX' <<<"$code" | complain "unfinished"
 sources | xargs -r grep -nIE '/(work|farm)/|deb[i]an\.org|npm[j]s\.' | grep -v '^LICENSE:' | complain "a path of one machine, or a registry's host"

@@ -104,6 +104,14 @@ void nft_replace_table(struct nft_batch *b, const char *comment)
     nftnl_udata_buf_free(notes);
 }
 
+void nft_add_owned_table(struct nft_batch *b, const char *comment)
+{
+    nft_replace_table(b, comment);
+    struct nlmsghdr *m = last_message(b);
+    mnl_attr_put_u32(m, NFTA_TABLE_FLAGS, htonl(NFT_TABLE_F_OWNER));
+    finish(b, m);
+}
+
 void nft_replace_guard_table(struct nft_batch *b, const char *comment)
 {
     const char *table = b->table;

@@ -46,6 +46,8 @@ void nft_delete_table(struct nft_batch *b);                       /* if it exist
 void nft_replace_table(struct nft_batch *b, const char *comment); /* with an empty one */
 /* The same for a table that only filters, and must hold through `nft flush ruleset`. The batch needs a keeper. */
 void nft_replace_guard_table(struct nft_batch *b, const char *comment);
+/* A table that only the sending socket can change, and that the kernel deletes with it. Fails if another one has it. */
+void nft_add_owned_table(struct nft_batch *b, const char *comment);
 
 struct nft_set {
     const char *name, *comment; /* the comment may be NULL */

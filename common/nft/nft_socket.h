@@ -1,4 +1,5 @@
-/* A netlink socket for nf_tables. Calls return when the kernel has responded. Only this directory calls it. */
+/* A netlink socket for nf_tables. Calls return when the kernel has responded. This directory calls it, and
+ * the process that owns the tables of host ports. */
 #ifndef COMMON_NFT_NFT_SOCKET_H
 #define COMMON_NFT_NFT_SOCKET_H
 

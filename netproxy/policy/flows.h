@@ -10,7 +10,7 @@
 #include "common/buf.h"
 #include "common/env/env.h"
 #include "common/map.h"
-#include "netproxy/services/conntrack.h"
+#include "common/nft/conntrack.h"
 
 struct flows {
     struct env *env;

@@ -53,7 +53,7 @@ int backend_send(struct backend *b, struct nft_batch *changes, struct err *reter
 void backend_note_flows(void *backend, const struct rule *before, const struct rule *after);
 void backend_flows_noted(struct backend *b);
 
-/* To be called before route_localnet is set, which node ports on 127.0.0.1 and CNI's portmap need: without it
+/* To be called before route_localnet is set, which node ports on 127.0.0.1 and host ports need: without it
  * neighbours would reach what listens on loopback addresses only (CVE-2020-8558). nft_keeper_restore repairs it. */
 int backend_guard_loopback(struct backend *b, struct err *reterr);
 

@@ -12,7 +12,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "netproxy/services/backend.h"
-#include "netproxy/services/conntrack.h"
+#include "common/nft/conntrack.h"
 #include "netproxy/services/nft_tables.h"
 
 #include <stdio.h>

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/mem.h"
+#include "common/nft/conntrack.h"
 #include "common/crypto/sha256.h"
 #include "netproxy/services/iptables_rules.h"
 
@@ -262,7 +263,15 @@ static void keep_from_host_ports(struct writing *w, const struct rule *r)
 
     buf_append_str(&w->nat, "-A KUBE-SERVICES");
     match(&w->nat, r, " is no host port");
-    buf_append_str(&w->nat, " -j ACCEPT\n");
+    buf_append_str(&w->nat, " -j " IPTABLES_NO_HOST_PORT "\n");
+}
+
+/* The mark stops the node agent's tables, and the verdict stops another network's portmap. */
+void iptables_no_host_port(struct buf *out)
+{
+    buf_printf(out, "-A " IPTABLES_NO_HOST_PORT " -j CONNMARK --set-xmark %#x/%#x\n", CONNTRACK_MARK_SERVICE,
+               CONNTRACK_MARK_SERVICE);
+    buf_append_str(out, "-A " IPTABLES_NO_HOST_PORT " -j ACCEPT\n");
 }
 
 /* Declares the shared chains, which flushes them. */
@@ -271,6 +280,8 @@ static void write_common(struct writing *w, struct buf *chains)
     static const char *const names[] = {"KUBE-SERVICES", "KUBE-NODEPORTS", "KUBE-POSTROUTING", "KUBE-MARK-MASQ"};
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         buf_printf(chains, ":%s - [0:0]\n", names[i]);
+    buf_append_str(chains, ":" IPTABLES_NO_HOST_PORT " - [0:0]\n");
+    iptables_no_host_port(&w->nat);
     buf_append_str(&w->nat,
                    "-A KUBE-SERVICES -m comment --comment \"node ports come last\" -m addrtype --dst-type LOCAL -j "
                    "KUBE-NODEPORTS\n"

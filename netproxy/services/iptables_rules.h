@@ -37,4 +37,8 @@ void iptables_hide_host(const struct map *addresses, const char *chain, struct b
 /* "KUBE-SVC-NPX46M4PTMTKRN6Y" for "default/kubernetes:https" and "tcp"; `endpoint` "" or "10.0.0.1:6443". */
 void iptables_chain_name(const char *kind, const char *port, const char *protocol, const char *endpoint, char ret[32]);
 
+/* The `nat` chain for packets that belong to a Service although they are not translated, and its rules. */
+#define IPTABLES_NO_HOST_PORT "KUBE-NO-HOST-PORT"
+void iptables_no_host_port(struct buf *out);
+
 #endif

@@ -202,7 +202,7 @@ static void write_external_ports(const struct ipvs_rules *r, const struct rule_t
             continue;
         buf_append_str(out, "-A KUBE-SERVICES");
         match(r, rule, out);
-        buf_append_str(out, " -j ACCEPT\n");
+        buf_append_str(out, " -j " IPTABLES_NO_HOST_PORT "\n");
     }
 }
 
@@ -260,7 +260,9 @@ static void write_tables(const struct ipvs_rules *r, const struct rule_table *b,
     for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;)
         write_own_filter(r, e->value, out);
     buf_append_str(out, "COMMIT\n*nat\n:KUBE-SERVICES - [0:0]\n:KUBE-POSTROUTING - [0:0]\n");
-    write_cluster_ips(b, "ACCEPT", out);
+    buf_append_str(out, ":" IPTABLES_NO_HOST_PORT " - [0:0]\n");
+    iptables_no_host_port(out);
+    write_cluster_ips(b, IPTABLES_NO_HOST_PORT, out);
     write_external_ports(r, b, out);
     write_nat(r, b, out);
     buf_append_str(out, "COMMIT\n");

@@ -17,6 +17,7 @@
 #include "nodeagent/host/descriptors.h"
 #include "nodeagent/host/finished_pod.h"
 #include "nodeagent/host/host_expose.h"
+#include "nodeagent/host/host_ports.h"
 #include "nodeagent/host/host_volumes.h"
 #include "nodeagent/host/logs.h"
 #include "nodeagent/host/netns_mounts.h"
@@ -197,6 +198,7 @@ int host_helper_main(int argc, char **argv)
         {"cdi", host_cdi_main},
         {"snapshot", host_snapshot_main},
         {"expose", host_expose_main},
+        {HOST_PORTS_COMMAND, host_ports_main},
         {"slices", host_slices_main},
         {"guard", host_guard_main},
         {"inspect", host_inspect_main},

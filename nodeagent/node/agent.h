@@ -44,7 +44,7 @@ struct nodeagent {
     bool runtime_was_down;
     struct timer import_check;
     int64_t imported_ns; /* when the index of imported images last changed */
-    struct netns_repair *netns_repair;
+    struct pod_ports *pod_ports;
     void (*runtime_closed)(void *arg);
     void (*report_closed)(void *arg); /* set while closing waits for the monitor */
     char *runtime_program, *runtime_handlers, *default_handler, *cgroup_root; /* of its own */

@@ -8,7 +8,7 @@
 #include "nodeagent/runtime/cgroup.h"
 #include "nodeagent/image/credential_providers.h"
 #include "nodeagent/runtime/image_node.h"
-#include "nodeagent/runtime/netns_repair.h"
+#include "nodeagent/runtime/pod_ports.h"
 #include "nodeagent/node/pods.h"
 #include "nodeagent/oci/runtime_handlers.h"
 #include "nodeagent/node/runtime_monitor.h"
@@ -117,8 +117,8 @@ static void on_import_check(struct timer *t)
         pod_worker_retry(e->value);
 }
 
-int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, const struct runtime_events *events,
-                       struct err *reterr)
+static int runtime_open(struct nodeagent *a, const struct nodeagent_options *o, const struct runtime_events *events,
+                        struct err *reterr)
 {
     const struct runtime_oci_options oci = {
         .root = a->root,
@@ -151,7 +151,6 @@ int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, c
                                                                          o->provider_directory, &a->providers, reterr);
     if (rv < 0)
         return rv;
-    a->netns_repair = netns_repair_new(a->env, &oci.network, o->runtime_endpoint != NULL);
     if (o->runtime_endpoint == NULL)
         return own_open(a, o, &oci, reterr);
     const struct runtime_cri_options cri = {
@@ -180,7 +179,17 @@ int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, c
     return runtime_cri_new(a->env, &cri, &a->runtime, &a->cri, reterr);
 }
 
-static void on_repair_stopped(void *arg)
+int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, const struct runtime_events *events,
+                       struct err *reterr)
+{
+    const struct pod_ports_options ports = {.root = a->root, .self = o->self, .pod_cidr = o->pod_cidr};
+    const int rv = runtime_open(a, o, events, reterr);
+    if (rv == 0)
+        a->pod_ports = pod_ports_new(a->env, &ports, &a->runtime);
+    return rv;
+}
+
+static void on_ports_stopped(void *arg)
 {
     struct nodeagent *a = arg;
     struct runtime_cri *cri = a->cri;
@@ -196,12 +205,12 @@ static void on_repair_stopped(void *arg)
 void agent_runtime_close(struct nodeagent *a, void (*closed)(void *arg))
 {
     a->runtime_closed = closed;
-    netns_repair_stop(a->netns_repair, on_repair_stopped, a);
+    pod_ports_stop(a->pod_ports, on_ports_stopped, a);
 }
 
 void agent_runtime_free(struct nodeagent *a)
 {
-    netns_repair_free(a->netns_repair);
+    pod_ports_free(a->pod_ports);
     runtime_oci_free(a->oci);
     image_store_free(a->images);
     credential_providers_free(a->providers);

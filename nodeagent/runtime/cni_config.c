@@ -41,14 +41,10 @@ static struct json *bridge_of(const struct netns_options *o, struct json_doc *d)
 
 struct json *cni_config_builtin(const struct netns_options *o, struct json_doc *d)
 {
-    struct json *list = json_new_object(d), *plugins = json_new_array(d), *ports = json_new_object(d),
-                *bandwidth = json_new_object(d);
+    struct json *list = json_new_object(d), *plugins = json_new_array(d), *bandwidth = json_new_object(d);
     json_set_str(d, bandwidth, "type", "bandwidth");
     json_set_bool(d, json_ensure_object(d, bandwidth, "capabilities"), "bandwidth", true);
-    json_set_str(d, ports, "type", "portmap");
-    json_set_bool(d, json_ensure_object(d, ports, "capabilities"), "portMappings", true);
     json_append(plugins, bridge_of(o, d));
-    json_append(plugins, ports);
     json_append(plugins, bandwidth);
     json_set_str(d, list, "cniVersion", "0.4.0");
     json_set_str(d, list, "name", "keelson");
@@ -63,7 +59,7 @@ struct json *cni_config_updated(const struct netns_options *o, struct slice stor
         return new;
     const size_t own_count = json_size(plugins);
     for (struct json_iterator i = json_iterate(json_get(old, "plugins")); json_next(&i);) {
-        bool own = false;
+        bool own = slice_is(json_string_at(i.value, "type"), "portmap"); /* release 1.2.0 has written it */
         for (size_t k = 0; k < own_count; k++)
             own |= slice_equal(json_string_at(json_element(plugins, k), "type"), json_string_at(i.value, "type"));
         if (!own)

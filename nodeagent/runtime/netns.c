@@ -1,23 +1,24 @@
 /*   add:     first plugin ─▶ … ─▶ last ─▶ done          remove:   last plugin ─▶ … ─▶ first ─▶ done
- * Each gets what the one before has answered. One that fails, as portmap does for a host port that cannot be had, fails the
- * add; the caller's removal then clears all of it away. */
+ * Each gets what the one before has answered. One that fails fails the add; the caller's removal then clears all of it away. */
 #include "common/base.h"
 #include "nodeagent/runtime/netns.h"
 
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "common/carried.h"
-#include "common/ip.h"
+#include "common/encoding/base64.h"
 #include "common/encoding/json.h"
+#include "common/kube/fields.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/runtime/cni_config.h"
-#include "nodeagent/runtime/recovery.h"
 #include "nodeagent/runtime/runtime_work.h"
 
+#define CRI_CACHE "/var/lib/cni/results"
 #define RECORD_BYTES_MAX (1024 * 1024)
 #define RATE_MIN 1000 /* bits per second; both limits are Kubernetes' */
 #define RATE_MAX 1000000000000000
@@ -133,9 +134,9 @@ static void run_release(struct netns_call *c)
 
 static void finish(struct netns_call *c, int status)
 {
-    if (status == 0 && !c->portmap_only && c->adding && !c->own)
+    if (status == 0 && c->adding && !c->own)
         status = record_write(c);
-    else if (status == 0 && !c->portmap_only && !c->adding)
+    else if (status == 0 && !c->adding)
         status = record_remove(c);
     json_doc_free(c->doc);
     mem_free(c->id);
@@ -158,10 +159,7 @@ bool netns_result_addresses(const struct json *result, bool ipv6_first, char ret
     return ret[0] != '\0';
 }
 
-static unsigned timeout_ms(const struct netns_call *c)
-{
-    return c->portmap_only ? NETNS_REPAIR_TIMEOUT_MS : c->o->request_ms * (c->adding ? 2 : 1);
-}
+static unsigned timeout_ms(const struct netns_call *c) { return c->o->request_ms * (c->adding ? 2 : 1); }
 
 /* The specification's error is {"msg": …, "details": …} on standard output. Plugins also write plain text, to either stream. */
 static void put_cause(const struct netns_call *c, const struct json *answer, struct buf *out)
@@ -260,9 +258,7 @@ static void run_plugin(struct netns_call *c, const struct json *plugin)
 /* In the agent's own network a plugin is not called for nothing. */
 static bool is_skipped(const struct netns_call *c, struct slice type)
 {
-    if (c->portmap_only)
-        return !slice_is(type, "portmap");
-    return c->own && ((c->ports == NULL && slice_is(type, "portmap")) || (c->bandwidth == NULL && slice_is(type, "bandwidth")));
+    return c->own && c->bandwidth == NULL && slice_is(type, "bandwidth");
 }
 
 /* The next one, or the end. */
@@ -305,7 +301,6 @@ static void begin(struct env *env, const struct netns_options *o, const char *id
     c->id = mem_strdup(id);
     c->doc = json_doc_new();
     c->network = c->result = c->ports = c->bandwidth = c->annotations = NULL;
-    c->portmap_only = false;
     c->args = NULL;
     c->called = 0;
     c->namespace = mem_strdup(namespace);
@@ -371,97 +366,78 @@ void netns_remove(struct env *env, const struct netns_options *o, const char *id
     go_on(c);
 }
 
-/* --- for netns_repair.c --- */
+/* --- the host ports that the agent maps --- */
 
-struct finding {
-    const struct netns_options *o;
+struct cache_search {
+    char *suffix;
     struct json_doc *doc;
-    struct json *pods;
+    struct json *record;
 };
 
-/* A record outlives a reboot. A rule for the pod's former address would then precede the rule for its new one. */
-static bool sandbox_runs(const struct netns_call *c)
+/* containerd writes "HostPort" for "hostPort", which plugins in Go accept. */
+static struct json *cached_ports(const struct json *entry, struct json_doc *d)
 {
-    char *sandbox = mem_printf("%s/run/%s/sandbox", c->o->root, c->id);
-    const bool runs = recovery_shim(sandbox) > 0;
-    mem_free(sandbox);
-    return runs;
+    static const char *const keys[] = {"hostPort", "containerPort", "protocol", "hostIP"};
+    struct json *ports = json_new_array(d);
+    for (struct json_iterator i = json_iterate(json_at(entry, "capabilityArgs.portMappings")); json_next(&i);) {
+        struct json *port = json_new_object(d);
+        for (struct json_iterator field = json_iterate(i.value); json_next(&field);)
+            for (size_t k = 0; k < ARRAY_LEN(keys); k++)
+                if (field.key.size == strlen(keys[k]) && strncasecmp(field.key.data, keys[k], field.key.size) == 0)
+                    json_set(d, port, keys[k], json_copy(d, field.value));
+        json_append(ports, port);
+    }
+    return ports;
 }
 
-static void on_record(void *arg, const char *name)
+/* An entry of libcni's cache has the network as base64, and the arguments of the ADD. */
+static void on_cached(void *arg, const char *name)
 {
-    struct finding *f = arg;
-    const bool own = slice_has_prefix(slice_str(name), SLICE("ports-"));
-    if (!own && !slice_has_prefix(slice_str(name), SLICE("network-")))
+    struct cache_search *s = arg;
+    struct json *entry, *network;
+    if (!slice_has_suffix(slice_str(name), slice_str(s->suffix)))
         return;
-    struct netns_call c = {.o = f->o, .doc = f->doc, .id = mem_strdup(strchr(name, '-') + 1)};
-    struct json *record = record_read(&c, own ? "ports" : "network"), *pod = own ? json_new_object(f->doc) : record;
-    if (own && record != NULL) {
-        json_set(f->doc, pod, "network", cni_config_builtin(f->o, f->doc));
-        json_set(f->doc, pod, "ports", record);
-    }
-    if (json_get(pod, "ports") != NULL && sandbox_runs(&c)) {
-        char *file = record_file(&c, own ? "ports" : "network");
-        json_set_str(f->doc, pod, "id", c.id);
-        json_set_str(f->doc, pod, "file", file);
-        json_append(f->pods, pod);
-        mem_free(file);
-    }
-    mem_free(c.id);
+
+    SCOPED_TEXT char *file = mem_printf(CRI_CACHE "/%s", name);
+    SCOPED(buf_release) struct buf config = {};
+    if (host_json_read(file, RECORD_BYTES_MAX, s->doc, &entry, NULL) != 0 ||
+        base64_decode(json_string_at(entry, "config"), &config) != 0 || json_parse(s->doc, buf_slice(&config), &network, NULL) != 0)
+        return;
+    s->record = json_new_object(s->doc);
+    json_set(s->doc, s->record, "network", network);
+    json_set(s->doc, s->record, "ports", cached_ports(entry, s->doc));
 }
 
-/* The record of the own network has no addresses. host-local has a file for each one, which begins with the pod's id. */
-static void on_lease(void *arg, const char *name)
+/* Returns {network, ports} as far as they are recorded, or NULL. Only a CRI runtime's sandbox has the file `id`. */
+static struct json *sandbox_record(struct netns_call *c)
 {
-    struct finding *f = arg;
-    struct buf text = {0};
-    struct ip address;
-    char *file = mem_printf("%s/cni/keelson/%s", f->o->root, name);
-    const bool is_lease = ip_read(slice_str(name), &address) && host_read_file(file, 0, RECORD_BYTES_MAX, &text, NULL) == 0;
-    struct slice rest = buf_slice(&text), id = slice_trim(slice_cut(&rest, '\r')), cidrs = slice_str(f->o->pod_cidr);
-    struct slice length = slice_cut(&cidrs, ',');
-    if (is_lease && (slice_find(length, ':') < length.size) != (ip_family(&address) == IP_V6))
-        length = cidrs;
-    (void)slice_cut(&length, '/');
-    for (size_t i = 0; is_lease && i < json_size(f->pods); i++) {
-        struct json *pod = json_element(f->pods, i);
-        if (!slice_equal(json_string_at(pod, "id"), id))
-            continue;
-        struct json *result = json_ensure_object(f->doc, pod, "result"), *ip = json_new_object(f->doc);
-        char *with_length = mem_printf("%s/%.*s", name, SLICE_ARGS(length));
-        if (json_get(result, "ips") == NULL)
-            json_set(f->doc, result, "ips", json_new_array(f->doc));
-        json_set_string(f->doc, result, "cniVersion", json_string_at(pod, "network.cniVersion"));
-        json_set_str(f->doc, ip, "version", ip_family(&address) == IP_V6 ? "6" : "4");
-        json_set_str(f->doc, ip, "address", with_length);
-        json_append(json_get(result, "ips"), ip);
-        mem_free(with_length);
+    SCOPED_TEXT char *file = mem_printf("%s/run/%s/sandbox/id", c->o->root, c->id);
+    SCOPED(buf_release) struct buf id = {};
+    if (host_read_file(file, 0, RECORD_BYTES_MAX, &id, NULL) == 0 && id.size > 0) {
+        SCOPED_TEXT char *suffix = mem_printf("-%s-eth0", id.data);
+        struct cache_search s = {.suffix = suffix, .doc = c->doc};
+        (void)host_list(CRI_CACHE, on_cached, &s, NULL); /* a runtime may keep it elsewhere */
+        return s.record;
     }
-    mem_free(file);
-    buf_release(&text);
+
+    struct json *ports = record_read(c, "ports"), *own = json_new_object(c->doc);
+    if (ports == NULL)
+        return record_read(c, "network");
+    json_set(c->doc, own, "ports", ports);
+    return own;
 }
 
-struct json *netns_host_ports(const struct netns_options *o, struct json_doc *d)
+struct json *netns_host_ports(const char *root, const char *uid, const char *addresses, const struct pod *p, struct json_doc *d)
 {
-    struct finding f = {o, d, json_new_array(d)};
-    char *records = mem_printf("%s/cni", o->root), *leases = mem_printf("%s/cni/keelson", o->root);
-    (void)host_list(records, on_record, &f, NULL); /* absent before the first pod */
-    if (json_size(f.pods) > 0)
-        (void)host_list(leases, on_lease, &f, NULL); /* absent in another network */
-    mem_free(records);
-    mem_free(leases);
-    return f.pods;
-}
-
-void netns_call_portmap(struct env *env, const struct netns_options *o, const struct json *pod, bool adding, struct netns_call *c)
-{
-    begin(env, o, json_string_at(pod, "id").data, "/proc/0/ns/net", c); /* portmap enters no namespace, but an ADD has to name one */
-    c->adding = adding;
-    c->own = false;
-    c->portmap_only = true;
-    c->args = mem_slice_dup(json_string_at(pod, "args"));
-    c->network = json_copy(c->doc, json_get(pod, "network"));
-    c->ports = json_copy(c->doc, json_get(pod, "ports"));
-    c->result = json_copy(c->doc, json_get(pod, "result"));
-    go_on(c);
+    SCOPED_TEXT char *id = mem_strdup(uid);
+    SCOPED_TEXT char *lease = mem_printf("%s/cni/keelson/%.*s", root, SLICE_ARGS(addresses_first(addresses)));
+    struct host_stat st;
+    const struct json *record = sandbox_record(&(struct netns_call){.o = &(struct netns_options){.root = root}, .doc = d, .id = id});
+    const struct json *portmap = json_find(json_at(record, "network.plugins"), "type", SLICE("portmap"));
+    const bool is_mapped = portmap == NULL ? host_stat(lease, &st) == 0
+                                           : json_size(json_get(portmap, "conditionsV4")) + json_size(json_get(portmap, "conditionsV6")) == 0 &&
+                                                 json_bool_at(portmap, "capabilities.portMappings", false);
+    if (!is_mapped)
+        return NULL;
+    return p != NULL ? ports_of(p, d) : json_copy(d, json_get(record, "ports"));
 }

@@ -1,5 +1,5 @@
-/* Addresses of pods, by CNI's plugins, run in the agent's own network namespace (the node's): bridge and host-local, and portmap
- * for pods with host ports; or those of a network that the node's owner has chosen. A pod's
+/* Addresses of pods, by CNI's plugins, run in the agent's own network namespace (the node's): bridge and host-local,
+ * or those of a network that the node's owner has chosen. A pod's
  * namespace has a name (netns_mounts.h) from before the add until after the removal. */
 #ifndef NODEAGENT_NETNS_H
 #define NODEAGENT_NETNS_H
@@ -10,8 +10,6 @@
 #include "common/encoding/json.h"
 #include "nodeagent/host/addresses.h"
 #include "nodeagent/pod/pod_spec.h"
-
-#define NETNS_REPAIR_TIMEOUT_MS 30000 /* of netns_call_portmap */
 
 struct netns_options {
     const char *root;     /* the node's own folder, for the address store */
@@ -42,7 +40,6 @@ struct netns_call {
     char *environment[8], *program, *id, *args, *namespace;
     struct err err;
     bool adding, own; /* own: the network is the built-in one, without additions */
-    bool portmap_only;
 };
 
 /* `id` names the sandbox; `namespace` is the path of its network namespace; `p` is needed during the call only. */
@@ -52,10 +49,9 @@ bool netns_result_addresses(const struct json *result, bool ipv6_first, char ret
 /* Gives address and ports back. Harmless when there are none. `namespace` is "" if it no longer exists. */
 void netns_remove(struct env *env, const struct netns_options *o, const char *id, const char *namespace, const struct pod *p, struct netns_call *c);
 
-/* The pods that have host ports, from the agent's records: an array of {id, file, network, ports, result}. `file` exists
- * until the pod is removed. */
-struct json *netns_host_ports(const struct netns_options *o, struct json_doc *d);
-/* Calls portmap alone for one of those. Changes no record. */
-void netns_call_portmap(struct env *env, const struct netns_options *o, const struct json *pod, bool adding, struct netns_call *c);
+/* The host ports that the agent maps for a running sandbox of either runtime, as CNI's portMappings; NULL: none. It maps
+ * them in the node's own network, also if another one wraps that. In a network with portmap it maps them too, because a
+ * flush removes portmap's rules, unless those have conditions. Without `p`, the ports come from the records. */
+struct json *netns_host_ports(const char *root, const char *uid, const char *addresses, const struct pod *p, struct json_doc *d);
 
 #endif

@@ -72,7 +72,7 @@ nsenter -n -t "$node" nft 'add table inet host; add chain inet host input { type
     fail "nft"
 check
 
-step "after a flush, the host port returns before the redirect"
+step "a flush removes the redirect, but not the host port"
 kill -STOP "$netproxy" && nsenter -n -t "$node" nft flush ruleset || fail "flush"
 until_output 30 "it takes a flow" '^192.0.2.53$' ask "$client" "$dns" tcp
 until_output 30 "and one over UDP" '^192.0.2.53$' ask "$client" "$dns" udp 5301

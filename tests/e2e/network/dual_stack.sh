@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Services, pods, names and policies with both IP families, on two nodes. Needs root.
+. tests/e2e/lib/saved_ruleset.bash
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/frames.bash
 needs containers
@@ -15,7 +16,8 @@ expect "the node's own" '^fd00:172:30:' "$node_2"
 kubectl apply -f - >/dev/null <<END || fail "the pods and Services"
 {"apiVersion": "v1", "kind": "List", "items": [
   {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web", "labels": {"app": "web"}}, "spec": {"nodeName": "node-2", "containers": [
-    {"name": "web", "image": "keelson/demo:1", "readinessProbe": {"httpGet": {"port": 8080, "path": "/"}, "periodSeconds": 1}}]}},
+    {"name": "web", "image": "keelson/demo:1", "ports": [{"containerPort": 8080, "hostPort": 8088}],
+     "readinessProbe": {"httpGet": {"port": 8080, "path": "/"}, "periodSeconds": 1}}]}},
   {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "asks"}, "spec": {"nodeName": "node-1", "terminationGracePeriodSeconds": 0, "containers": [
     {"name": "asks", "image": "keelson/demo:1", "command": ["sleep", "1000"],
      "env": [{"name": "IPS", "valueFrom": {"fieldRef": {"fieldPath": "status.podIPs"}}}, {"name": "IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}]}]}},
@@ -55,6 +57,14 @@ expect "back" 'name = both.default.svc.cluster.local' "$(in_pod nslookup "$(addr
 step "node ports"
 for host in "$node_2" "$(kubectl get node node-1 -o json | jq -r '.status.addresses[1].address')"; do
     until_output 10 "at $host" 'keelson demo' curl -gsS -m 5 "http://[$host]:30080/"
+done
+
+step "the saved ruleset of a node with a host port and a firewall loads"
+read -r netproxy _ <"$CLUSTER_DIR/pids/node-2.netproxy"
+close_forwarding "$netproxy"
+expect_saved_ruleset_to_load "$netproxy"
+for host in "[$node_2]" "$(kubectl get pod web -o 'jsonpath={.status.hostIP}')"; do
+    expect "the host port at $host" 'keelson demo 1 on web' "$(curl -gsS -m 20 "http://$host:8088/" 2>&1)"
 done
 
 step "a policy counts for IPv6, too"

@@ -57,9 +57,9 @@ expect "slices and Endpoints" "^IPv6 $web $web\$" "$(kubectl get endpointslices 
 in_node() { nsenter -n -t "$(cut -d' ' -f1 "$CLUSTER_DIR/pids/node-2.netproxy")" "$@"; }
 in_node nft flush ruleset || fail "flush"
 for port in 30080 8088; do until_true 2 "port $port is back after nft flush ruleset" curl -gsf -m 0.2 "http://[$network::102]:$port/"; done
-in_node nft list table ip6 nat >"$work/nat.nft" && in_node nft "delete table ip6 nat; include \"$work/nat.nft\"" || fail "load"
-until_output 30 "ip6tables reads the host port after a saved table was loaded" 'dport 8088 .*DNAT' in_node ip6tables -t nat -S
-until_true 5 "and it responds" curl -gsf -m 0.2 "http://[$network::102]:8088/"
+in_node nft list ruleset >"$work/saved.nft" && in_node nft "flush ruleset; include \"$work/saved.nft\"" || fail "load"
+until_true 10 "the node port responds after a saved ruleset was loaded" curl -gsf -m 0.2 "http://[$network::102]:30080/"
+until_true 5 "and the host port" curl -gsf -m 0.2 "http://[$network::102]:8088/"
 for at in "$network::101]:30080" "$network::102]:30080" "$network::102]:8088"; do
     expect "at $at" 'keelson demo' "$(curl -gsS -m 5 "http://[$at/" 2>&1)"
 done

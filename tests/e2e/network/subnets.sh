@@ -166,10 +166,6 @@ expect "what the router saw of pods" "^0 0\$" "$(on 4 nft list table ip strict |
 step "a saved ruleset from before a policy loads, and lifts neither that policy nor the encryption"
 on 2 nft add table inet own && on 2 nft list ruleset >"$work/all.nft" || fail "save"
 expect "the saved tables" kube-locked-tunnels "$(<"$work/all.nft")"
-doctor_with() { on 1 mount --bind "$1" /etc/nftables.conf && host 1 doctor; }
-expect "doctor advises against that file" "nftables.conf has saved rules of keelson" "$(doctor_with "$work/all.nft")"
-on 2 nft list table inet own >"$work/own.nft" || fail "save"
-refuse "and not against the host's own tables" nftables.conf "$(doctor_with "$work/own.nft")"
 kubectl create -f - >/dev/null <<'POLICY' || fail "a policy"
 {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "only-alpha"}, "spec": {
   "podSelector": {"matchLabels": {"on": "bravo"}}, "ingress": [{"from": [{"podSelector": {"matchLabels": {"on": "alpha"}}}]}]}}

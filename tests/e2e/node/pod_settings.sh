@@ -33,23 +33,24 @@ kubectl run asker --image=keelson/demo:1 --restart=Never --command -- curl -sf -
 until_true 20 "it has asked" phase_is asker Succeeded
 expect "from a pod" "on ported" "$(kubectl logs asker)"
 in_node() { ip netns exec "$node_1" "$@"; }
-in_node nft list table ip nat >"$work/nat.nft" || fail "save"
-load() { in_node nft "flush ruleset; include \"$work/nat.nft\"; ${1:-}" || fail "load"; }
+in_node nft list ruleset >"$work/saved.nft" || fail "save"
+load() { in_node nft "flush ruleset; include \"$work/saved.nft\"; ${1:-}" || fail "load"; }
 load
-until_output 30 "iptables reads the ports after a saved table was loaded" 'dport 8089 .*DNAT' in_node iptables -t nat -S
-until_true 5 "and they respond" asks "$node_2" "$network.101:8089"
+until_true 5 "it responds after a saved ruleset was loaded" asks "$node_2" "$network.101:8089"
 kubectl delete pod ported --now >/dev/null 2>&1 || fail "delete"
 refuse "rules left behind" "8088" "$(ip netns exec "$node_1" nft list ruleset 2>/dev/null)"
 [ -z "$(find "$CLUSTER_DIR/data/node-1/cni" -name 'ports-*')" ] || fail "the ports of a pod that is gone are still noted"
 
-step "the saved rules of that pod are removed, unless their table has another program's rule"
-load 'add rule ip nat POSTROUTING ip saddr 192.0.2.7 masquerade'
-until_output 30 "the agent reports the table" 'cannot list the rules of host ports.*incompatible' \
-    cat "$CLUSTER_DIR/logs/node-1.nodeagent.log"
-expect "the other program's rule" 192.0.2.7 "$(in_node nft list table ip nat)"
-load
-is_clean() { local rules && rules=$(in_node iptables -t nat -S) && [[ $rules != *8088* ]]; }
+step "the saved ports of that pod do not return, nor those that portmap had under 1.2.0"
+load "table ip nat {
+    chain CNI-DN-1 { tcp dport 8088 dnat to 10.244.1.2:8080; }
+    chain CNI-HOSTPORT-DNAT { tcp dport 8088 jump CNI-DN-1; }
+    chain PREROUTING { type nat hook prerouting priority dstnat; fib daddr type local jump CNI-HOSTPORT-DNAT; }
+    chain POSTROUTING { type nat hook postrouting priority srcnat; ip saddr 192.0.2.7 masquerade; }
+}"
+is_clean() { local rules && rules=$(in_node nft list ruleset) && [[ $rules != *8088* && $rules != *CNI-* ]]; }
 until_true 30 "no saved rule can reach a later pod" is_clean
+expect "another program's rule" 192.0.2.7 "$(in_node nft list table ip nat)"
 
 step "one process namespace for the pod; the node's own"
 kubectl create -f - >/dev/null <<'JSON' || fail "create"

@@ -59,7 +59,7 @@ step "the default network is a file, and an old cluster's file does not replace 
 on_containerd || network old 10.88.0.0/24 >/etc/cni/net.d/05-old.conf
 out=$(keelson init --host solo --pods 2>&1) || fail "init: $out"
 until_true 20 "the default ServiceAccount" kubectl get serviceaccount default
-expect "its plugins" "^bridge portmap bandwidth$" "$(jq -r '[.plugins[].type] | join(" ")' $own)"
+expect "its plugins" "^bridge bandwidth$" "$(jq -r '[.plugins[].type] | join(" ")' $own)"
 pod agent "volumes: [{name: v, hostPath: {path: /var/run/netns, type: DirectoryOrCreate}}]" \
     "securityContext: {privileged: true}, volumeMounts: [{name: v, mountPath: /names, mountPropagation: HostToContainer}]"
 expect "a pod's address" '^10\.244\.' "$(field agent .status.podIP)"

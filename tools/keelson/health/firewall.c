@@ -129,14 +129,3 @@ bool firewall_blocks_forwarding(struct slice listing, const char *pods)
             return false;
     return is_closed(listing, HOOK_FORWARD);
 }
-
-bool firewall_has_cluster_rules(struct slice ruleset)
-{
-    while (ruleset.size > 0) {
-        const struct slice line = slice_trim(slice_cut(&ruleset, '\n'));
-        if (slice_has_prefix(line, SLICE("chain CNI-HOSTPORT-")) || slice_has_prefix(line, SLICE("chain KEELSON-")) ||
-            (slice_has_prefix(line, SLICE("table ")) && has(line, " kube-")))
-            return true;
-    }
-    return false;
-}

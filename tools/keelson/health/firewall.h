@@ -10,7 +10,4 @@
 bool firewall_blocks_port(struct slice listing, const char *pods, const char *protocol, unsigned port, bool from_pods);
 bool firewall_blocks_forwarding(struct slice listing, const char *pods);
 
-/* Whether a file for `nft -f` has netproxy's tables or chains, or those of pods' host ports. */
-bool firewall_has_cluster_rules(struct slice ruleset);
-
 #endif

@@ -1,7 +1,7 @@
 #include "tests/test.h"
 
 #include "netproxy/services/rule_table.h"
-#include "netproxy/services/conntrack.h"
+#include "common/nft/conntrack.h"
 #include "netproxy/services/changed_services.h"
 
 #include <stdio.h>

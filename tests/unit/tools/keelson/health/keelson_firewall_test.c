@@ -60,16 +60,8 @@ static void listings(void **state)
     }
 }
 
-static void saved_rulesets(void **state UNUSED)
-{
-    assert_true(firewall_has_cluster_rules(SLICE("table ip kube-proxy {\n}\n")));
-    assert_true(firewall_has_cluster_rules(SLICE("table ip6 nat {\n\tchain CNI-HOSTPORT-DNAT {\n\t}\n}\n")));
-    assert_true(firewall_has_cluster_rules(SLICE("table ip filter {\n\tchain KEELSON-FORWARD {\n\t}\n}\n")));
-    assert_false(firewall_has_cluster_rules(SLICE("# not the table ip kube-proxy\n" NATIVE(""))));
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(listings), cmocka_unit_test(saved_rulesets)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(listings)};
     return RUN_TESTS(tests);
 }

@@ -1,12 +1,15 @@
 /* The kernel's table of connections: UDP clients that keep on sending keep their entry, and with it where it led: to an
  * endpoint that has left, or past a service that was not there yet. After a change the proxy has such entries
  * forgotten. (TCP clients notice by themselves.) */
-#ifndef NETPROXY_CONNTRACK_H
-#define NETPROXY_CONNTRACK_H
+#ifndef COMMON_NFT_CONNTRACK_H
+#define COMMON_NFT_CONNTRACK_H
 
 #include "common/base.h"
 #include "common/ip.h"
 #include "common/map.h"
+
+/* The bit of the connection mark that keeps host ports from a connection which a Service has not translated. */
+#define CONNTRACK_MARK_SERVICE 0x1000
 
 /* Without padding: it is a key. */
 struct conntrack_flow {

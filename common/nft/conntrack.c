@@ -3,7 +3,7 @@
 #include "common/buf.h"
 #include "common/err.h"
 #include "common/mem.h"
-#include "netproxy/services/conntrack.h"
+#include "common/nft/conntrack.h"
 
 #include <errno.h>
 #include <libmnl/libmnl.h>
