@@ -133,7 +133,7 @@ damage "flush chain ip kube-proxy nat-postrouting; delete chain ip kube-proxy na
 damage "delete table ip kube-proxy-localnet"
 damage "delete table ip $(policies)"
 damage "flush chain ip $(policies) ingress-guard"
-damage "flush table ip nat"
+damage "add table ip nat; flush table ip nat"
 on 3 nft flush ruleset || fail "flush"
 until_true 2 "the redirection of DNS is back" on 3 nft list table ip kube-proxy-dns
 { echo "flush ruleset" && on 2 nft list table ip kube-proxy; } >"$work/saved.nft"
