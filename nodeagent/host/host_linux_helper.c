@@ -4,11 +4,14 @@
 #include "nodeagent/host/host.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mount.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -132,6 +135,20 @@ static int with_agent_main(int argc, char **argv)
     return 127;
 }
 
+/* responds PATH: exits once the file system there has responded, even with an error. It asks through a copy of the
+ * mount, because a call that is blocked would keep the mount itself from being unmounted. */
+static int responds_main(int argc, char **argv)
+{
+    struct statx st;
+    if (argc != 2)
+        return 2;
+
+    const int copy = open_tree(AT_FDCWD, argv[1], OPEN_TREE_CLONE | AT_NO_AUTOMOUNT);
+    if (copy >= 0)
+        (void)statx(copy, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, &st);
+    return 0;
+}
+
 /* --- await --- */
 
 static int exit_code_of(pid_t pid)
@@ -202,6 +219,7 @@ int host_helper_main(int argc, char **argv)
         {"slices", host_slices_main},
         {"guard", host_guard_main},
         {"inspect", host_inspect_main},
+        {"responds", responds_main},
         {"trial", host_trial_main},
         {"volumes", host_volumes_main},
     };

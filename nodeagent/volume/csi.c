@@ -434,7 +434,7 @@ void csi_abort(struct csi_call *c)
     switch (t->waits_for) {
     case CSI_FOR_API: kube_cancel(t->csi->client, &t->kube); break;
     case CSI_FOR_DRIVER: grpc_query_cancel(&t->query); break;
-    case CSI_FOR_GROUP: proc_run_kill(&t->csi->env->proc, &t->run); break;
+    case CSI_FOR_HELPER: proc_run_kill(&t->csi->env->proc, &t->run); break;
     default: loop_timer_stop(&t->csi->env->loop, &t->timer); end(t, ERR_CANCELED);
     }
 }

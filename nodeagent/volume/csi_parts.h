@@ -35,7 +35,7 @@ enum csi_object {
     CSI_OBJECT_EXPAND_SECRET,
     CSI_OBJECT_COUNT
 };
-enum csi_waits_for { CSI_FOR_NOTHING, CSI_FOR_VOLUME, CSI_FOR_API, CSI_FOR_DRIVER, CSI_FOR_TIMER, CSI_FOR_GROUP };
+enum csi_waits_for { CSI_FOR_NOTHING, CSI_FOR_VOLUME, CSI_FOR_API, CSI_FOR_DRIVER, CSI_FOR_TIMER, CSI_FOR_HELPER };
 
 struct csi_task {
     struct csi *csi;

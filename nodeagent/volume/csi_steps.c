@@ -15,6 +15,7 @@
 #include "nodeagent/volume/volumes.h"
 
 #define DRIVER_TIMEOUT_MS 120000 /* the kubelet's */
+#define RESPONSE_TIMEOUT_MS 5000
 #define ATTACH_POLL_MS 250
 #define ATTACH_POLLS_MAX 20 /* then the mount fails, and the pod's worker retries */
 #define TOKEN_SECONDS 3600  /* if the CSIDriver sets no lifetime */
@@ -586,8 +587,38 @@ static void give_to_group(struct csi_task *t)
     memcpy(t->argv + host_guard_arguments(t->csi->root, t->v.target, t->argv), argv, sizeof argv);
 
     loop_timer_start(&t->csi->env->loop, &t->timer, VOLUMES_WALK_WARN_MS);
-    t->waits_for = CSI_FOR_GROUP;
+    t->waits_for = CSI_FOR_HELPER;
     t->run = (struct proc_run){.argv = t->argv, .stdout_fd = -1, .stderr_fd = -1, .done = on_given, .data = t};
+    proc_run(&t->csi->env->proc, &t->run);
+}
+
+/* --- a volume that an earlier agent has mounted --- */
+
+static void on_responded(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct csi_task *t = run->data;
+    struct err err = run->err;
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    if (status == 0 && exit->signal != 0)
+        status = err_set(&err, ERR_TIMEOUT, "the mounted volume does not respond");
+    if (step_succeeds(t, status, t->canceled ? &t->why : &err))
+        csi_step_done(t);
+}
+
+/* A driver looks at the existing mount. If that hangs, the driver could then no longer unmount it. */
+static void response_await(struct csi_task *t)
+{
+    const char *argv[] = {"responds", t->v.target, NULL};
+    memcpy(t->argv + host_guard_arguments(t->csi->root, t->v.target, t->argv), argv, sizeof argv);
+
+    t->waits_for = CSI_FOR_HELPER;
+    t->run = (struct proc_run){.argv = t->argv,
+                               .stdout_fd = -1,
+                               .stderr_fd = -1,
+                               .timeout_ms = RESPONSE_TIMEOUT_MS,
+                               .done = on_responded,
+                               .data = t};
     proc_run(&t->csi->env->proc, &t->run);
 }
 
@@ -670,6 +701,7 @@ const struct csi_step csi_remount_steps[] = {
     {has_stage_secret, fetch_stage_secret},
     {has_publish_secret, fetch_publish_secret},
     {has_tokens, fetch_token},
+    {always, response_await},
     {is_first_user, stage},
     {always, publish},
     {has_expand_secret, fetch_expand_secret},
