@@ -45,6 +45,14 @@ is_stopped 1
 expect "the policy" "NetworkPolicy closed/deny: its pods would lose the cluster DNS and the API on a master" "$out"
 expect "the backup command" "backup.command: it would also get the archive's files" "$out"
 
+step "so does a change of another setting"
+echo '{defaultAppArmor: false, policiesCoverNode: false}' >"$work/config"
+before=$(<"$work/1/cluster.json")
+! out=$(own 1 config apply "$work/config" 2>&1) || fail "keelson config apply goes on: $out"
+expect "the backup command" "backup.command: .* would begin the upgrade" "${out//$'\n'/ }"
+refuse "the setting in the file" NetworkPolicy "$out"
+[ "$(<"$work/1/cluster.json")" = "$before" ] || fail "keelson config apply has changed cluster.json"
+
 step "the choices end the findings on all masters, and netproxy restarts with the node agent"
 apply 1 '{policiesCoverNode: false, archive: {copy: false}, defaultAppArmor: false}'
 expect "the restarts" "restarting netproxy restarting nodeagent" "${out//$'\n'/ }"

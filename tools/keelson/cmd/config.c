@@ -11,6 +11,7 @@
 
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/upgrade/reconfigure.h"
+#include "tools/keelson/upgrade/review.h"
 #include "tools/keelson/balancer/address.h"
 #include "tools/keelson/backup/handover.h"
 #include "tools/keelson/install/configure.h"
@@ -159,11 +160,21 @@ static void warn_of_first_encryption(const struct cluster *c, const struct clust
     json_doc_free(d);
 }
 
+/* A change saves today's defaults, and restarts processes with the installed programs. */
+static int refuse_unreviewed_upgrade(const struct config *g, const struct cluster *c, struct err *reterr)
+{
+    if (g->file == NULL || !reconfigure_runs_other_release(c, "apiserver") || !review_print_affected(c, g))
+        return 0;
+    return err_set(reterr, ERR_CONFLICT,
+                   "the installed programs are new, so this change would begin the upgrade: see \"What the dry run "
+                   "finds\" in docs/upgrade.md");
+}
+
 static int refuse_losses(const struct config *g, const struct cluster *c, const struct cluster *wanted,
                          struct err *reterr)
 {
     if (refuse_dropped_flags(g, c, reterr) == 0 && encrypted_values_check(c, wanted, reterr) == 0 &&
-        kubelets_check_network(c, wanted, reterr) == 0)
+        kubelets_check_network(c, wanted, reterr) == 0 && refuse_unreviewed_upgrade(g, c, reterr) == 0)
         return 0;
     const struct err why = *reterr;
     return err_set(reterr, why.code, "%s. To continue in spite of this, add --accept-changes", why.message);
@@ -319,7 +330,7 @@ int keelson_config(struct keelson_args a)
         {.name = "accept-changes",
          .type = FLAG_BOOL,
          .target = &accepts_changes,
-         .help = "continue although the file drops flags that the cluster may need, or replaces the kubelets' network"},
+         .help = "continue although the file drops needed flags, replaces the kubelets' network, or begins an upgrade"},
         {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = setting_find("dataDir")->help},
         {0}};
     struct flags_result result;

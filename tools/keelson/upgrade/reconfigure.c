@@ -76,7 +76,7 @@ static bool is_stopped(const struct cluster *c, const struct cluster *wanted, co
            process_state(c, &c->members[0], "apiserver", NULL) == PROCESS_STOPPED;
 }
 
-static bool runs_other_release(const struct cluster *c, const char *name)
+bool reconfigure_runs_other_release(const struct cluster *c, const char *name)
 {
     SCOPED(plan_release) struct process_plan plan = {};
     const struct member *m = find_process(c, name, &plan);
@@ -98,7 +98,7 @@ void reconfigure_processes(const struct cluster *c, const struct cluster *wanted
     for (const struct process *p = processes; p < processes + ARRAY_LEN(processes); p++)
         if (is_stale(c, wanted, &pending, p->name) ||
             (strcmp(p->name, "netproxy") == 0 && is_stale(c, wanted, &pending, "nodeagent") &&
-             runs_other_release(c, p->name)))
+             reconfigure_runs_other_release(c, p->name)))
             list_append(out, slice_str(p->name));
     buf_release(&pending);
 }

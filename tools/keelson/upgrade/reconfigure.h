@@ -7,6 +7,8 @@
 
 /* --- reconfigure.c: this host --- */
 
+/* True if this process runs another program than the installed one, which a restart would take. */
+bool reconfigure_runs_other_release(const struct cluster *c, const char *name);
 /* Appends the processes that the change restarts, starts or stops, as a list. It includes those that an interrupted
  * change has left. */
 void reconfigure_processes(const struct cluster *c, const struct cluster *wanted, struct buf *out);

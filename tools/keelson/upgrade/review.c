@@ -321,16 +321,16 @@ static int find_affected(const struct cluster *c, struct api *api, struct buf *o
     return has_old_data ? review_plaintext(c, metrics.data, out, reterr) : 0;
 }
 
-int review_cluster(const struct cluster *c, bool is_forced, struct err *reterr)
+bool review_print_affected(const struct cluster *c, const struct config *chosen)
 {
     SCOPED(buf_release) struct buf lines = {0};
     struct err why;
     struct api *api = cluster_admin(c, &why);
-    if (api == NULL || find_affected(c, api, &lines, &why) != 0 || review_defaults(c, api, &lines, &why) != 0)
+    if (api == NULL || find_affected(c, api, &lines, &why) != 0 || review_defaults(c, chosen, api, &lines, &why) != 0)
         buf_printf(&lines, "cannot check the cluster: %s\n", why.message);
     api_close(api);
     if (lines.size == 0)
-        return 0;
+        return false;
 
     (void)printf("after the upgrade, this cluster enforces the rules of a new one:\n");
     for (struct slice rest = buf_slice(&lines); rest.size > 0;) {
@@ -338,8 +338,14 @@ int review_cluster(const struct cluster *c, bool is_forced, struct err *reterr)
         (void)printf("  %.*s\n", SLICE_ARGS(line));
     }
     (void)fflush(stdout);
-    return is_forced ? 0
-                     : err_set(reterr, ERR_CONFLICT,
-                               "nothing was changed. Change these objects, or accept the result with --force: see "
-                               "\"What the dry run finds\" in docs/upgrade.md");
+    return true;
+}
+
+int review_cluster(const struct cluster *c, bool is_forced, struct err *reterr)
+{
+    if (!review_print_affected(c, NULL) || is_forced)
+        return 0;
+    return err_set(reterr, ERR_CONFLICT,
+                   "nothing was changed. Change these objects, or accept the result with --force: see "
+                   "\"What the dry run finds\" in docs/upgrade.md");
 }

@@ -5,6 +5,7 @@
 #include "common/base.h"
 #include "common/ip.h"
 #include "tools/keelson/api/api.h"
+#include "tools/keelson/settings/config.h"
 #include "tools/keelson/settings/plan.h"
 #include "tools/keelson/store/members.h"
 
@@ -21,13 +22,17 @@ struct upgrade_mode {
 /* --- review.c --- */
 /* Appends a line for each object that Kubernetes 1.32 accepts and today's rules affect, and for each failed request. */
 void review_objects(struct api *api, struct buf *out);
-/* Prints what the upgrade affects: by those rules, by refusing plaintext, and by review_defaults.
- * ERR_CONFLICT: there is something, and `is_forced` is false. It needs a master. */
+/* Prints what the upgrade affects: by those rules, by refusing plaintext, and by review_defaults. Returns true if there
+ * is something. It needs a master. */
+bool review_print_affected(const struct cluster *c, const struct config *chosen);
+/* The same for keelson upgrade. ERR_CONFLICT: there is something, and `is_forced` is false. */
 int review_cluster(const struct cluster *c, bool is_forced, struct err *reterr);
 
 /* --- review_defaults.c --- */
-/* Appends a line for each Ingress, NetworkPolicy and backup command that a default of the upgrade affects. */
-int review_defaults(const struct cluster *c, struct api *api, struct buf *out, struct err *reterr);
+/* Appends a line for each Ingress, NetworkPolicy and backup command that a default of the upgrade affects.
+ * `chosen` has the settings that the user is applying, or is NULL. */
+int review_defaults(const struct cluster *c, const struct config *chosen, struct api *api, struct buf *out,
+                    struct err *reterr);
 
 /* --- review_ingresses.c --- */
 /* Appends a line for each host that an Ingress loses when hosts are isolated. `lists` has an array for each resource,

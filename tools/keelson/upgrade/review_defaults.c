@@ -167,7 +167,14 @@ static int find_egress_policies(const struct cluster *c, struct api *api, struct
 
 /* --- all --- */
 
-int review_defaults(const struct cluster *c, struct api *api, struct buf *out, struct err *reterr)
+static bool is_unchosen(const struct json *stored, const struct config *chosen, const char *key)
+{
+    return older_forms_turns_on(stored, NULL, key) &&
+           (chosen == NULL || config_value(chosen, setting_find(key)) == NULL);
+}
+
+int review_defaults(const struct cluster *c, const struct config *chosen, struct api *api, struct buf *out,
+                    struct err *reterr)
 {
     SCOPED_DOC struct json_doc *d = json_doc_new();
     SCOPED(buf_release) struct buf text = {};
@@ -182,8 +189,8 @@ int review_defaults(const struct cluster *c, struct api *api, struct buf *out, s
     if (rv != 0)
         return rv;
 
-    const bool may_cover = !c->disable_network_policy && older_forms_turns_on(stored, NULL, "policiesCoverNode"),
-               may_copy = c->backup_command[0] != '\0' && older_forms_turns_on(stored, NULL, "archive.copy");
+    const bool may_cover = !c->disable_network_policy && is_unchosen(stored, chosen, "policiesCoverNode"),
+               may_copy = c->backup_command[0] != '\0' && is_unchosen(stored, chosen, "archive.copy");
     if (c->installed && (may_cover || may_copy)) /* the choice may have been applied on another master */
         rv = cluster_settings_fetch(api, c, d, &published, reterr);
 
