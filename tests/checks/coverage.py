@@ -37,7 +37,10 @@ def exported_functions(directory):
         sys.exit(f"coverage: there are no profiles in {directory}: run make coverage")
     # A unit test that includes a source file has its own copy of the static functions.
     includers = [s.stem for s in pathlib.Path("tests/unit").rglob("*_test.c") if '.c"' in s.read_text()]
-    programs = [*BUILD.glob("bin/*"), *(p for p in BUILD.glob("unit/*") if p.name in includers)]
+    programs = [
+        *filter(pathlib.Path.is_file, BUILD.glob("bin/*")),
+        *(p for p in BUILD.glob("unit/*") if p.name in includers),
+    ]
     with tempfile.NamedTemporaryFile() as merged:
         subprocess.run(["llvm-profdata-22", "merge", "--sparse", "-o", merged.name, *profiles], check=True)
         command = ["llvm-cov-22", "export", "--skip-expansions", "--instr-profile", merged.name, programs[0]]

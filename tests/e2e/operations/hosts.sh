@@ -149,7 +149,9 @@ until_true 30 "three stores are healthy" stores
 
 step "newer programs, under load"
 expect "nothing to do" "nothing to do" "$(host 1 upgrade 2>&1)"
-for file in "$work"/programs/*; do cp --remove-destination "$file" "$file.new" && mv "$file.new" "$file" || fail "install"; done
+for file in "$work"/programs/*; do
+    [ -d "$file" ] || { cp "$file" "$file.new" && mv "$file.new" "$file"; } || fail "install"
+done
 writes() { # until the file is gone
     local n=0 pki=$work/1/pki
     while [ -e "$work/load" ]; do
