@@ -82,8 +82,9 @@ check_users() {
         expect "the user of $process" "^keelson-$process$" "$(user_of "$process")"
     done
     expect "the store's keys" '^store-master.key$' "$(keys_of raftstore)"
+    # The supervisor adds the archive's key some time after the start.
     expect "the apiserver's keys" '^apiserver-kubelet-client.key apiserver-master.key front-proxy-client.key service-account.key store-client.key$' \
-        "$(keys_of apiserver)"
+        "$(keys_of apiserver | sed 's/ archive.key//')"
     expect "the controllers' keys" '^ca.key controller-manager.key$' "$(keys_of controllers)"
     for process in scheduler balance netproxy; do expect "the keys of $process" "^$process.key$" "$(keys_of "$process")"; done
     expect "the keys of the ingress" '^ingress.key own.key$' "$(keys_of ingress)" # the second is of its self-signed certificate

@@ -637,12 +637,22 @@ static void pids_of_haproxy(const struct cluster *c, const struct member *m, str
     mem_free(configuration);
 }
 
-void haproxies_end(const struct cluster *c, const struct member *m)
+/* The owner of its directory in /proc is root whenever it may not dump core. */
+static bool has_uid(int pid, long uid)
+{
+    SCOPED(buf_release) struct buf status = {};
+    SCOPED_TEXT char *path = mem_printf("/proc/%d/status", pid);
+    const char *line = text_file_read(path, &status, NULL) == 0 ? strstr(status.data, "\nUid:") : NULL;
+    return line != NULL && strtol(line + strlen("\nUid:"), NULL, 10) == uid;
+}
+
+void haproxies_end(const struct cluster *c, const struct member *m, long uid)
 {
     struct pids pids = {.count = 0};
     pids_of_haproxy(c, m, &pids);
     for (size_t i = 0; i < pids.count; i++)
-        (void)kill(pids.list[i], SIGUSR1); /* gone already is as good */
+        if (uid == -1 || has_uid(pids.list[i], uid))
+            (void)kill(pids.list[i], SIGUSR1); /* gone already is as good */
 }
 
 static void member_pids(const struct cluster *c, const struct member *m, bool all, struct pids *ret)

@@ -44,8 +44,8 @@ int members_start(const struct cluster *c, const struct member *const *members, 
 /* Stops the member's processes, and its containers too if `all`. Waits up to 10 s and then sends SIGKILL. ERR_TIMEOUT
  * names a member whose processes do not exit. */
 int member_end(const struct cluster *c, const struct member *m, int signal, bool all, struct err *reterr);
-/* Asks each HAProxy to exit once its requests are complete. */
-void haproxies_end(const struct cluster *c, const struct member *m);
+/* Asks each HAProxy of a user (-1: any) to exit once its requests are complete. */
+void haproxies_end(const struct cluster *c, const struct member *m, long uid);
 
 char *process_log_path(const struct cluster *c, const struct member *m, const char *process); /* without systemd */
 /* Returns the directory of the logs, or the command that shows them, for messages. */

@@ -311,6 +311,16 @@ static int move_learned_file(const struct cluster *c, const char *name, struct e
     return rv;
 }
 
+/* Once the drop-in is deleted, the controller cannot signal the HAProxy that it has started as root. That one would keep
+ * serving its old rules and pods. */
+static void end_foreign_haproxies(const struct cluster *c, const struct member *m)
+{
+    SCOPED_TEXT char *drop_in = mem_printf(DROP_IN_DIRECTORY "/" ROOT_DROP_IN, "ingress");
+    const struct passwd *user = getpwnam("haproxy");
+    if (user != NULL && access(drop_in, F_OK) != 0 && errno == ENOENT)
+        haproxies_end(c, m, (long)user->pw_uid);
+}
+
 static int prepare_data(const struct cluster *c, const struct member *m, const struct sandbox *s, struct err *reterr)
 {
     char *data = mem_printf("%s/data/%s", c->directory, m->name);
@@ -321,6 +331,7 @@ static int prepare_data(const struct cluster *c, const struct member *m, const s
     } else if (rv == 0 && strcmp(s->process, "apiserver") == 0) {
         (void)archive_directory_make(c, NULL); /* the API server must start on a full disk, too */
     } else if (rv == 0 && strcmp(s->process, "ingress") == 0) {
+        end_foreign_haproxies(c, m);
         rv = give_directory(own, 0700, s->user, reterr);
         if (rv == 0)
             rv = directory_make(RUN_DIRECTORY "/ingress/empty", 0500, reterr); /* HAProxy's root without Landlock */

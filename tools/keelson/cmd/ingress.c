@@ -101,7 +101,7 @@ static int turn_off(struct cluster *c, const struct member *m, struct api *a, st
     int rv = process_end(c, m, "ingress", reterr);
     if (rv != 0)
         return rv;
-    haproxies_end(c, m);
+    haproxies_end(c, m, -1);
     char *state = mem_printf("%s/data/%s/ingress/last-good.pem", c->directory, m->name);
     (void)unlink(state); /* a later `ingress on` must not serve its routes; it may not exist */
     mem_free(state);
