@@ -277,6 +277,8 @@ static void reply_with(struct forward *f, struct slice message)
     if (message.size > 0 && f->alias_count == 0) {
         buf_append_slice(&out, message);
         memcpy(out.data, f->original.data, 2);
+        const unsigned code = out.data[3] & 15;
+        f->dns->failed += code != DNS_OK && code != DNS_NXDOMAIN;
     } else if (message.size == 0 ||
                dns_wire_join(buf_slice(&f->original), f->aliases, f->alias_count, message, f->answer_bytes, &out) != 0) {
         reply_aliases(f->dns, &f->from, buf_slice(&f->original), f->aliases, f->alias_count, f->answer_bytes);

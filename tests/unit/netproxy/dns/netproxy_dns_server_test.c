@@ -261,6 +261,7 @@ static void assert_failover(struct slice first_says, struct slice question, enum
     assert_int_equal(f.answer.data[3] & 0x0f, wanted);
     assert_non_null(
         strstr(metrics.data, first_says.size > 0 ? "upstream_silent_total 0\n" : "upstream_silent_total 1\n"));
+    assert_non_null(strstr(metrics.data, wanted == DNS_REFUSED ? "failed_total 1\n" : "failed_total 0\n"));
     buf_release(&f.answer);
     uv_env_free(f.uv);
     dns_zone_release(&f.zone);
