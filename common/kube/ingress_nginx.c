@@ -430,6 +430,21 @@ bool nginx_ignores(struct slice key)
     return slice_has_prefix(key, SLICE("ingress.kubernetes.io/"));
 }
 
+bool nginx_is_global_guard(struct slice key, struct slice value)
+{
+    value = slice_trim(value);
+    if (value.size == 0 || slice_is(value, "false"))
+        return false;
+    if (!slice_is(key, "whitelist-source-range"))
+        return nginx_is_among(key, "denylist-source-range global-auth-url block-cidrs block-user-agents block-referers "
+                                   "enable-modsecurity http-snippet server-snippet location-snippet");
+
+    for (struct slice range; (range = nginx_next_item(&value)).size > 0;)
+        if (slice_is(range, "0.0.0.0/0"))
+            return false;
+    return true;
+}
+
 struct json *nginx_values(struct json_doc *d, const struct json *ingress)
 {
     struct json *values = NULL;

@@ -16,6 +16,8 @@
 bool nginx_judge(const struct json *ingress, struct slice name, struct slice value, struct ingress_verdict *ret);
 /* For a key that the table lacks: whether it only looks like an annotation of ingress-nginx. */
 bool nginx_ignores(struct slice key);
+/* Whether this entry of ingress-nginx's ConfigMap may restrict access to all Ingresses. */
+bool nginx_is_global_guard(struct slice key, struct slice value);
 /* An object with the honored annotations: name without the prefix → trimmed value. NULL if there is none. */
 struct json *nginx_values(struct json_doc *d, const struct json *ingress);
 /* Whether this path of an Ingress with these values makes the paths of its host regular expressions. */

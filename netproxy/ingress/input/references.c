@@ -17,6 +17,7 @@
 struct referent {
     unsigned references;
     struct object *object; /* NULL: there is none */
+    bool is_unlisted;      /* so there may be one */
     struct buf authorities, revocations;
 };
 
@@ -105,6 +106,10 @@ static void end_wait(struct watch *w)
 static void synced(void *arg)
 {
     struct watch *w = arg;
+    if (w->now->is_unlisted) { /* a pass may be reading it */
+        referent_unref(w->now);
+        w->now = referent_new(NULL);
+    }
     end_wait(w);
     w->all->changed(w->all->arg);
 }
@@ -131,6 +136,7 @@ static struct watch *watch_new(struct references *r, enum reference_kind kind, s
         return NULL;
     }
     w->now = referent_new(NULL);
+    w->now->is_unlisted = true;
     w->key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
     w->path = kube_path("/api/v1/namespaces/%.*s/%s", SLICE_ARGS(namespace),
                         kind == REFERENCE_SECRET ? "secrets" : "configmaps");
@@ -181,6 +187,8 @@ int referents_get(struct referents *s, enum reference_kind kind, struct slice ke
     referents_want(s, kind, key);
     if (one == NULL && can_exist(key))
         return err_set(reterr, ERR_TOO_LARGE, "this namespace refers to too many Secrets and ConfigMaps");
+    if (one != NULL && one->is_unlisted)
+        return err_set(reterr, ERR_BUSY, "it has not been listed yet");
     if (one == NULL || one->object == NULL)
         return err_set(reterr, ERR_NOT_FOUND, "not found");
     *ret = (struct reference){.data = json_get(object_tree(one->object, d), "data"),

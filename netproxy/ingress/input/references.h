@@ -18,7 +18,7 @@ struct referents {
 };
 
 void referents_want(struct referents *s, enum reference_kind kind, struct slice key);
-/* Also wants the object. `*ret` lacks `own`, and lives as long as `s` and `d`. ERR_NOT_FOUND, also if it has not been
+/* Also wants the object. `*ret` lacks `own`, and lives as long as `s` and `d`. ERR_BUSY: it has not been
  * listed. ERR_TOO_LARGE: it has no watch, which is final unless references_watch starts one. */
 int referents_get(struct referents *s, enum reference_kind kind, struct slice key, struct json_doc *d,
                   struct reference *ret, struct err *reterr);

@@ -49,4 +49,31 @@ expect "a global guard" "^$warning" "$("$bin/keelson" ingress check --kubeconfig
 out=$(kubectl get configmap global -o yaml | "$bin/keelson" ingress check -)
 [ $? = 3 ] || fail "the exit code for a global guard: $out"
 expect "a global guard in a file" "$warning" "$out"
+
+step "a global guard of a class that is served already"
+status_of() { curl -s -m 5 --noproxy '*' -o /dev/null -w '%{http_code}' -H "Host: $1.test" http://127.0.0.1; }
+statuses() { echo "$(status_of bare) $(status_of ranged) $(status_of public) $(status_of bystander)"; }
+redirects() { # name, class, further flags
+    kubectl create ingress "$1" --class "$2" --rule "$1.test/*=one:80" \
+        --annotation nginx.ingress.kubernetes.io/permanent-redirect=http://far.test "${@:3}" >/dev/null || fail "$1"
+}
+set_guards() { # namespace, name, data
+    kubectl -n "$1" apply -f - >/dev/null <<<"---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: $2}, data: {$3}}" || fail "the ConfigMap $2"
+}
+redirects bare nginx
+redirects ranged nginx --annotation nginx.ingress.kubernetes.io/allowlist-source-range=127.0.0.0/8
+redirects public nginx --annotation nginx.ingress.kubernetes.io/enable-global-auth=false
+redirects bystander keelson
+until_output 20 "a tenant's ConfigMap closes nothing" '^301 301 301 301$' statuses
+kubectl create namespace ingress-nginx >/dev/null || fail "the namespace"
+set_guards ingress-nginx ingress-nginx-controller 'whitelist-source-range: 198.51.100.0/24'
+until_output 20 "source ranges" '^403 301 403 301$' statuses
+set_guards ingress-nginx ingress-nginx-controller 'whitelist-source-range: "0.0.0.0/0, ::/0"'
+until_output 20 "ranges that admit all" '^301 301 301 301$' statuses
+set_guards kube-system edge-ingress-nginx-controller 'global-auth-url: "http://login.test"'
+kubectl patch ingressclass nginx -p '{"metadata": {"labels": {"app.kubernetes.io/instance": "edge"},
+    "annotations": {"meta.helm.sh/release-namespace": "kube-system"}}}' >/dev/null || fail "the class"
+until_output 20 "the authentication of a Helm release" '^403 403 301 301$' statuses
+until_output 20 "the cause" '^bare: not served: global-auth-url in .* kube-system/edge-ingress-nginx-controller' events
 refuse_output "the controller's log" ERROR cat "$work/ingress.log"

@@ -69,6 +69,14 @@ expect "the upgrade" "NetworkPolicy default/deny: its pods would lose the cluste
     fail "the upgrade steps"
 out=$(keelson upgrade --dry-run 2>&1) || fail "the dry run after the upgrade steps: $out"
 
+step "it names a global guard of ingress-nginx if that class is served"
+kubectl create configmap global --from-literal block-cidrs=192.0.2.0/24 >/dev/null || fail "the ConfigMap"
+out=$(keelson upgrade --dry-run 2>&1) || fail "the dry run without ingress.nginx: $out"
+create '{apiVersion: networking.k8s.io/v1, kind: IngressClass, spec: {controller: k8s.io/ingress-nginx},
+    metadata: {name: nginx, annotations: {keelson.io/serve: "true"}}}' >/dev/null || fail "the class"
+is_refused "block-cidrs in the ConfigMap default/global "
+kubectl delete configmap global >/dev/null || fail "delete the ConfigMap"
+
 step "with the record of an older cluster, the dry run names what would break"
 rsctl put /registry/release '{"minor":36,"created":0,"imported":32}' >/dev/null || fail "rsctl put"
 rsctl put /registry/apiextensions.k8s.io/customresourcedefinitions/widgets.example.com '{

@@ -10,7 +10,6 @@
 #include "common/text_file.h"
 #include "tools/keelson/caller/cli.h"
 #include "tools/keelson/caller/user_api.h"
-#include "tools/keelson/install/ingress_objects.h"
 #include "tools/keelson/manifests/directory.h"
 #include "tools/keelson/manifests/documents.h"
 

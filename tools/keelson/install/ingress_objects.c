@@ -14,17 +14,6 @@ static const unsigned char gateway_definitions[] = {
 #embed "../../../examples/gateway-definitions.yaml"
 };
 
-bool nginx_is_global_guard(struct slice key, struct slice value)
-{
-    value = slice_trim(value);
-    if (value.size == 0 || slice_is(value, "false"))
-        return false;
-    if (slice_is(key, "whitelist-source-range"))
-        return !nginx_is_among(value, "0.0.0.0/0 0.0.0.0/0,::/0");
-    return nginx_is_among(key, "denylist-source-range global-auth-url block-cidrs block-user-agents block-referers "
-                               "enable-modsecurity http-snippet server-snippet location-snippet");
-}
-
 /* The ConfigMap's name is configurable, so it is known by its keys. */
 static int refuse_guard(UNUSED void *arg, const struct json *map, struct err *reterr)
 {
@@ -42,7 +31,7 @@ static int refuse_guard(UNUSED void *arg, const struct json *map, struct err *re
 int nginx_refuse_global_guards(struct api *a, struct err *reterr)
 {
     const int rv = api_each(a, "/api/v1/configmaps?limit=20", refuse_guard, NULL, reterr);
-    return rv == 0 ? 0 : err_wrap(reterr, rv, "turn on ingress.nginx");
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "the class nginx");
 }
 
 /* An existing class keeps its controller, which cannot be changed. */

@@ -7,8 +7,6 @@
 #include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/plan.h"
 
-/* Whether this entry of ingress-nginx's ConfigMap may restrict access to all Ingresses. */
-bool nginx_is_global_guard(struct slice key, struct slice value);
 int nginx_refuse_global_guards(struct api *a, struct err *reterr); /* ERR_CONFLICT: a ConfigMap has one */
 
 /* `served_nginx`: the setting was on before. CRDs are never removed, because their objects would go with them. */

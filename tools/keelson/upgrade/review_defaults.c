@@ -8,6 +8,7 @@
 #include "common/mem.h"
 #include "netproxy/ingress/gateway/gateway.h"
 #include "tools/keelson/install/cluster_settings.h"
+#include "tools/keelson/install/ingress_objects.h"
 #include "tools/keelson/settings/older_forms.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/upgrade/package.h"
@@ -108,6 +109,24 @@ static int find_shared_hosts(struct api *api, struct buf *out, struct err *reter
     return rv;
 }
 
+/* --- the class nginx --- */
+
+/* The ingress closes for only some keys, and finds the ConfigMap only under its usual name. */
+static int find_global_guard(struct api *api, struct buf *out, struct err *reterr)
+{
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    struct json *classes = NULL;
+    struct err why;
+    bool is_served = false;
+    const int rv = list(api, NETWORKING "ingressclasses", d, &classes, reterr);
+    for (struct json_iterator i = json_iterate(classes); json_next(&i);)
+        is_served |= model_is_nginx_class(i.value);
+
+    if (rv == 0 && is_served && nginx_refuse_global_guards(api, &why) != 0)
+        buf_printf(out, "%s\n", why.message);
+    return rv;
+}
+
 /* --- egress policies --- */
 
 struct masters {
@@ -182,6 +201,8 @@ int review_defaults(const struct cluster *c, const struct config *chosen, struct
     struct cluster_settings published = {};
     struct json *stored = NULL;
     int rv = find_shared_hosts(api, out, reterr);
+    if (rv == 0)
+        rv = find_global_guard(api, out, reterr);
     if (rv == 0)
         rv = text_file_read(file, &text, reterr);
     if (rv == 0)
