@@ -291,7 +291,7 @@ $(B)/bin/raftstore: $(B)/raftstore/main.o $(B)/libraftstore.a $(B)/libcommon.a
 $(B)/bin/apiserver: $(B)/apiserver/main.o $(B)/libapiserver.a $(B)/libraftstore.a $(B)/libcommon.a
 $(B)/bin/controllers: $(B)/controllers/main.o $(B)/libcontrollers.a $(B)/libcommon.a
 $(B)/bin/scheduler: $(B)/scheduler/main.o $(B)/libscheduler.a $(B)/libcommon.a
-$(B)/bin/nodeagent: $(B)/nodeagent/main.o $(B)/libnodeagent.a $(B)/libcommon.a
+$(B)/bin/nodeagent: $(B)/nodeagent/main.o $(B)/libnodeagent.a $(B)/libapiserver.a $(B)/libcommon.a
 $(B)/bin/netproxy: $(B)/netproxy/main.o $(B)/libnetproxy.a $(B)/libcommon.a
 $(B)/bin/ingress: $(B)/netproxy/ingress/main.o $(B)/libingress.a $(B)/libcommon.a
 $(B)/bin/rsctl: $(call objects,$(wildcard tools/rsctl/*.c)) $(B)/libapiserver.a $(B)/libraftstore.a $(B)/libcommon.a
@@ -404,7 +404,7 @@ $(B)/bench_objects: $(B)/tests/bench/objects.o $(B)/libcommon.a
 $(B)/bench_scale $(B)/bench_placed: $(B)/bench_%: $(B)/tests/bench/%.o $(B)/libcommon.a
 	$(if $(V),,@echo "  LD $@";) $(LINK)
 
-$(B)/bench_nodes: $(call objects,$(wildcard tests/bench/nodes/*.c)) $(B)/libnodeagent.a $(B)/libcommon.a
+$(B)/bench_nodes: $(call objects,$(wildcard tests/bench/nodes/*.c)) $(B)/libnodeagent.a $(B)/libapiserver.a $(B)/libcommon.a
 	$(if $(V),,@echo "  LD $@";) $(LINK)
 
 # What controllers decide, at size: tests/bench/reconcile.c.

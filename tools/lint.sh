@@ -42,7 +42,8 @@ includes_only() { # directory, pattern of allowed headers, excluded subdirectory
     sources "$1/*.c" "$1/*.h" | grep -v "^${3:-/}" | xargs -r grep -nE '^#include "' | grep -vE "#include \"(common/|$2)" |
         complain "$1 includes another component"
 }
-for component in common raftstore controllers scheduler nodeagent netproxy/ingress; do includes_only "$component" "$component/"; done
+for component in common raftstore controllers scheduler netproxy/ingress; do includes_only "$component" "$component/"; done
+includes_only nodeagent 'nodeagent/|apiserver/static_pod\.h' # a static pod runs without an API server
 includes_only netproxy netproxy/ netproxy/ingress/
 for component in apiserver jepsen; do includes_only "$component" "$component/|raftstore/((api/)?client|archive)\.h"; done
 { tools/layers.sh 2>&1 || echo "tools/layers.sh failed"; } | complain "the order of directories in tools/layers.txt"

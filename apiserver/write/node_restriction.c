@@ -102,42 +102,12 @@ static int check_netproxy(struct api_request *r, const struct json *object, cons
 
 /* --- its pods --- */
 
-static void note_use(void *arg, enum pod_use use, struct slice name)
-{
-    static const char *const words[] = {[POD_USES_SECRET] = "secrets",
-                                        [POD_USES_CONFIG_MAP] = "configmaps",
-                                        [POD_USES_CLAIM] = "persistentvolumeclaims"};
-    const char **ret_word = arg;
-    (void)name;
-    *ret_word = words[use];
-}
-
 static bool owned_by(const struct json *pod, struct slice node)
 {
     const struct json *owners = json_at(pod, "metadata.ownerReferences"), *owner = json_element(owners, 0);
     return json_size(owners) == 1 && slice_is(json_string_at(owner, "kind"), "Node") &&
            slice_is(json_string_at(owner, "apiVersion"), "v1") && slice_equal(json_string_at(owner, "name"), node) &&
            json_bool_at(owner, "controller", false) && !json_bool_at(owner, "blockOwnerDeletion", false);
-}
-
-/* The type of an API object that the pod refers to, besides those of pod_uses; NULL: none. */
-static const char *other_reference(const struct json *spec)
-{
-    struct json_iterator volume = json_iterate(json_get(spec, "volumes"));
-    while (json_next(&volume)) {
-        if (json_get(volume.value, "csi") != NULL)
-            return "csidrivers (via CSI volumes)";
-        if (json_get(volume.value, "glusterfs") != NULL)
-            return "endpoints (via glusterFS volumes)";
-        struct json_iterator source = json_iterate(json_at(volume.value, "projected.sources"));
-        while (json_next(&source)) {
-            if (json_get(source.value, "serviceAccountToken") != NULL)
-                return "serviceaccounts (via projected volumes)";
-            if (json_get(source.value, "clusterTrustBundle") != NULL)
-                return "clustertrustbundles";
-        }
-    }
-    return json_size(json_get(spec, "resourceClaims")) > 0 ? "resourceclaims" : NULL;
 }
 
 static int check_owner_uid(struct api_request *r, struct slice node, const struct json *pod)
@@ -155,7 +125,6 @@ static int check_owner_uid(struct api_request *r, struct slice node, const struc
 /* A node may create mirror pods for its static pods, but must not gain access to other objects through them. */
 static int check_mirror(struct api_request *r, struct slice node, const struct json *pod)
 {
-    const char *used = json_string_at(pod, "spec.serviceAccountName").size > 0 ? "a service account" : NULL;
     struct slice name = name_of(pod);
     if (json_get(json_at(pod, "metadata.annotations"), MIRROR) == NULL)
         return request_forbid(r, name,
@@ -167,10 +136,7 @@ static int check_mirror(struct api_request *r, struct slice node, const struct j
     if (!owned_by(pod, node))
         return request_forbid(r, name, "node \"%.*s\" can only create pods with an owner reference set to itself",
                               SLICE_ARGS(node));
-    if (used == NULL)
-        pod_uses(json_get(pod, "spec"), name, note_use, &used);
-    if (used == NULL)
-        used = other_reference(json_get(pod, "spec"));
+    const char *used = pod_uses_any(pod);
     return used == NULL
                ? check_owner_uid(r, node, pod)
                : request_forbid(r, name, "node \"%.*s\" can not create pods that reference %s", SLICE_ARGS(node), used);

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "apiserver/static_pod.h"
 #include "common/env/clock.h"
 #include "common/mem.h"
 #include "common/crypto/sha256.h"
@@ -117,7 +118,9 @@ static int complete(struct json_doc *d, struct json *pod, bool listed, const str
     tolerate_all(d, spec);
     default_spec(d, spec);
     (void)json_remove(pod, "status");
-    return check_parses(pod, reterr);
+
+    const int rv = static_pod_check(pod, reterr);
+    return rv < 0 ? rv : check_parses(pod, reterr);
 }
 
 static void deliver(const struct json *pod, const char *uid, manifest_pod_fn *each, void *arg)

@@ -439,7 +439,7 @@ static char *file_of(const struct static_pods *s, struct slice key)
 
 int static_pods_post(struct static_pods *s, struct slice manifest, struct err *reterr)
 {
-    const struct manifest_source source = {"", "api", "", now_us(s)};
+    const struct manifest_source source = {s->a->name, "api", "", now_us(s)};
     char *key = NULL;
     int rv = manifest_read(manifest, &source, note_key, &key, reterr);
     if (rv == 0 && key == NULL)
@@ -447,7 +447,7 @@ int static_pods_post(struct static_pods *s, struct slice manifest, struct err *r
     if (rv == 0)
         rv = host_mkdirs(s->places[SENT], 0700, reterr);
     if (rv == 0) {
-        char *path = file_of(s, slice_of(key, strlen(key) - 1)); /* strips the '-' before the empty node name */
+        char *path = file_of(s, slice_of(key, strlen(key) - strlen("-") - strlen(s->a->name)));
         rv = host_replace_file(path, manifest, 0600, FILE_WRITE_SOON, reterr);
         mem_free(path);
     }

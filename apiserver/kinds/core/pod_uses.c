@@ -69,3 +69,43 @@ void pod_uses(const struct json *spec, struct slice pod, void (*see)(void *arg, 
     struct search s = {pod, see, arg};
     look(&s, SLICE("spec"), spec);
 }
+
+static void note_use(void *arg, enum pod_use use, struct slice name)
+{
+    static const char *const words[] = {[POD_USES_SECRET] = "secrets",
+                                        [POD_USES_CONFIG_MAP] = "configmaps",
+                                        [POD_USES_CLAIM] = "persistentvolumeclaims"};
+    const char **ret_word = arg;
+    (void)name;
+    *ret_word = words[use];
+}
+
+/* The type of an API object that the pod refers to, besides those of pod_uses; NULL: none. */
+static const char *other_reference(const struct json *spec)
+{
+    struct json_iterator volume = json_iterate(json_get(spec, "volumes"));
+    while (json_next(&volume)) {
+        if (json_get(volume.value, "csi") != NULL)
+            return "csidrivers (via CSI volumes)";
+        if (json_get(volume.value, "glusterfs") != NULL)
+            return "endpoints (via glusterFS volumes)";
+        struct json_iterator source = json_iterate(json_at(volume.value, "projected.sources"));
+        while (json_next(&source)) {
+            if (json_get(source.value, "serviceAccountToken") != NULL)
+                return "serviceaccounts (via projected volumes)";
+            if (json_get(source.value, "clusterTrustBundle") != NULL)
+                return "clustertrustbundles";
+        }
+    }
+    return json_size(json_get(spec, "resourceClaims")) > 0 ? "resourceclaims" : NULL;
+}
+
+const char *pod_uses_any(const struct json *pod)
+{
+    const char *used = NULL;
+    if (json_string_at(pod, "spec.serviceAccountName").size > 0)
+        return "a service account";
+
+    pod_uses(json_get(pod, "spec"), json_string_at(pod, "metadata.name"), note_use, &used);
+    return used != NULL ? used : other_reference(json_get(pod, "spec"));
+}

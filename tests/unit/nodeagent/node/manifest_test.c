@@ -35,6 +35,9 @@ static struct told read_at(const char *text, const char *where, int64_t now_us)
 #define POD(more)                                                                                                      \
     "{apiVersion: v1, kind: Pod, metadata: {name: web" more "}, spec: {containers: [{name: a, image: b}]}}"
 
+#define WITH(more)                                                                                                     \
+    "{apiVersion: v1, kind: Pod, metadata: {name: x}, spec: {containers: [{name: a, image: b}], " more "}}"
+
 static void one_pod(void **state)
 {
     (void)state;
@@ -97,13 +100,23 @@ static void lists_and_refusals(void **state)
         {"{apiVersion: v1, kind: Pod, metadata: {}, spec: {containers: [{name: a}]}}",
          "a pod must have a name and a container"},
         {"{apiVersion: v1, kind: Pod, metadata: {name: x}, spec: {containers: [{image: a}]}}",
-         "pod default/x-n: a container has no name"},
+         "invalid pod: spec.containers[0].name: Required value"},
+        {POD(", labels: {a: 1}"),
+         "invalid pod: json: cannot unmarshal number into Go struct field ObjectMeta.metadata.labels of type string"},
+        {WITH("restartPolicy: Sometimes"), "invalid pod: spec.restartPolicy: Unsupported value: \"Sometimes\": "
+                                           "supported values: \"Always\", \"OnFailure\", \"Never\""},
+        {WITH("initContainers: [{name: a, image: b}]"),
+         "invalid pod: spec.initContainers[0].name: Duplicate value: \"a\""},
+        {WITH("hostNetwork: 'true'"), "invalid pod: json: cannot unmarshal string into Go struct field "
+                                      "PodSpec.spec.hostNetwork of type bool"},
+        {WITH("volumes: [{name: v, secret: {secretName: s}}]"), "static pods may not reference secrets"},
+        {WITH("serviceAccount: robot"), "static pods may not reference a service account"},
         {"{items: [" POD("") ", {kind: Service}]}", "the object is not a v1 Pod"},
     };
     (void)state;
     struct told t =
         read_at("{kind: PodList, items: [" POD("") ", {metadata: {name: b, namespace: ns}, spec: {containers: "
-                                                   "[{name: a}]}}]}",
+                                                   "[{name: a, image: b, unknown: ignored}]}}]}",
                 "u", 1);
     assert_int_equal(t.count, 2);
     assert_string_equal(t.key, "ns/b-node-7");
@@ -123,9 +136,8 @@ static void manifests_get_the_defaults_of_the_api(void **state)
 {
     (void)state;
     struct told t = read_at("{apiVersion: v1, kind: Pod, metadata: {name: x}, spec: {hostNetwork: true, "
-                            "volumes: [{name: v}], containers: [{name: a, ports: [{containerPort: 81}], "
-                            "resources: {requests: {cpu: 1m}, limits: {cpu: 2m, memory: 1Gi}}}, "
-                            "{name: odd, ports: [1], resources: {requests: 1, limits: {cpu: 1}}}]}}",
+                            "volumes: [{name: v}], containers: [{name: a, image: b, ports: [{containerPort: 81}], "
+                            "resources: {requests: {cpu: 1m}, limits: {cpu: 2m, memory: 1Gi}}}]}}",
                             "u", 1);
 
     assert_non_null(strstr(t.json.data, "\"requests\":{\"cpu\":\"1m\",\"memory\":\"1Gi\"}"));
