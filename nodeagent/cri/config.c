@@ -31,6 +31,22 @@ int cri_config_check_volumes(const struct pod *p, const char *runtime, struct er
     return 0;
 }
 
+/* A plugin that exports no root has the directory TYPE.ID. */
+const char *cri_config_snapshotter(const struct json *plugins, const char *image_directory)
+{
+    for (struct json_iterator at = json_iterate(json_get(plugins, "plugins")); json_next(&at);) {
+        const struct slice type = json_string_at(at.value, "type"), id = json_string_at(at.value, "id");
+        if (!slice_is(type, "io.containerd.snapshotter.v1") || id.size == 0)
+            continue;
+
+        char *usual SCOPED_TEXT = mem_printf("/%s.%s", type.data, id.data);
+        if (slice_is(json_string_at(at.value, "exports.root"), image_directory) ||
+            slice_has_suffix(slice_str(image_directory), slice_str(usual)))
+            return id.data;
+    }
+    return NULL;
+}
+
 static struct json *number(struct json_doc *d, int64_t value)
 {
     struct json *n = json_new_object(d);

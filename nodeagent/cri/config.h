@@ -41,6 +41,8 @@ struct cri_config_options {
 /* ERR_INVALID names a setting of the pod that only the built-in runtime supports. */
 int cri_config_check(const struct pod *p, struct err *reterr);
 int cri_config_check_volumes(const struct pod *p, const char *runtime, struct err *reterr); /* such as "containerd" */
+/* The snapshotter among containerd's plugins that has the directory from ImageFsInfo. It is borrowed; NULL: none. */
+const char *cri_config_snapshotter(const struct json *plugins, const char *image_directory);
 
 struct json *cri_config_sandbox(struct json_doc *d, const struct cri_config_options *o);
 /* ERR_INVALID as in oci_spec_build. */

@@ -38,7 +38,7 @@ struct call {
     struct slice keyring; /* credentials of the pull, with what the providers have added */
     struct credential_query credentials;
     size_t next, login_index, volume_index;
-    char *directory, *id, *log_directory;
+    char *directory, *id, *log_directory, *image_directory;
 };
 
 /* --- completion --- */
@@ -247,6 +247,36 @@ static void on_volume_done(struct runtime_work *w, int status)
         finish(c, status == ERR_CANCELED ? status : volumes_failed(volume, status, &w->err));
 }
 
+static void on_plugins(struct call *c, int status)
+{
+    const char *snapshotter = cri_config_snapshotter(c->query.response, c->image_directory);
+    if (status == 0 && snapshotter == NULL)
+        status = err_set(&c->w.err, ERR_UNAVAILABLE, "containerd has no snapshotter for its images in %s",
+                         c->image_directory);
+    if (status < 0) {
+        on_volume_done(&c->w, status);
+        return;
+    }
+
+    size_t n = snapshot_arguments(c);
+    c->w.argv[n++] = arena_strdup(&c->w.arena, slice_str(snapshotter));
+    c->w.argv[n++] = c->w.request->pod->volumes[c->volume_index].name;
+    c->w.argv[n++] = c->w.request->image_id;
+    runtime_work_help(&c->w, n, on_volume_done);
+}
+
+static void on_image_disk(struct call *c, int status)
+{
+    if (status < 0) {
+        on_volume_done(&c->w, status);
+        return;
+    }
+
+    const struct json *disk = json_element(json_get(c->query.response, "image_filesystems"), 0);
+    c->image_directory = arena_strdup(&c->w.arena, json_string_at(disk, "fs_id.mountpoint"));
+    query(c, &containerd_plugins, json_new_object(c->doc), c->rt->request_ms, on_plugins);
+}
+
 static void on_volume_image(struct call *c, int status)
 {
     const struct pod_volume *volume = &c->w.request->pod->volumes[c->volume_index];
@@ -261,11 +291,7 @@ static void on_volume_image(struct call *c, int status)
         on_volume_done(&c->w, status);
         return;
     }
-    size_t n = snapshot_arguments(c);
-    c->w.argv[n++] = cri_monitor_snapshotter(c->rt->monitor);
-    c->w.argv[n++] = volume->name;
-    c->w.argv[n++] = c->w.request->image_id;
-    runtime_work_help(&c->w, n, on_volume_done);
+    query(c, &cri_image_disk, json_new_object(c->doc), c->rt->request_ms, on_image_disk);
 }
 
 static void volume_image_next(struct call *c)
@@ -778,7 +804,7 @@ static int container_config(struct call *c)
 
 static void on_container_image(struct call *c, int status)
 {
-    static const char *const lists[] = {HOST_SUBPATHS, HOST_MEMORY};
+    static const char *const lists[] = {HOST_SUBPATHS, HOST_MEMORY, HOST_MOUNT_POINTS};
     struct host_stat st;
     bool has_lists = false;
     int rv = status;

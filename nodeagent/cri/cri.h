@@ -55,6 +55,8 @@ int runtime_cri_process(const struct runtime_cri *r);                 /* its pro
 void runtime_cri_collect_images(struct runtime_cri *r);               /* schedules image garbage collection */
 /* The usage of a container's writable layer. `container` NULL: the sum for the pod. */
 struct runtime_layer_usage runtime_cri_layers(struct runtime_cri *r, const char *uid, const char *container);
+/* The last reported usage of a container without a process of its own on this host. Each call asks for newer figures. */
+struct runtime_usage runtime_cri_usage(struct runtime_cri *r, const char *uid, const char *container);
 void runtime_cri_metrics(const struct runtime_cri *r, struct buf *out); /* as runtime_oci_metrics */
 
 #endif

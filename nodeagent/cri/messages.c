@@ -401,8 +401,14 @@ static const struct protobuf_field container_attributes_fields[] = {
     {0},
 };
 static const struct protobuf_message container_attributes = {"ContainerAttributes", container_attributes_fields};
+GRPC_MESSAGE(cpu_usage, "CpuUsage", GRPC_OBJECT(2, "usage_core_nano_seconds", count));
+GRPC_MESSAGE(memory_usage, "MemoryUsage", GRPC_OBJECT(2, "working_set_bytes", count), GRPC_OBJECT(3, "available_bytes", count),
+             GRPC_OBJECT(4, "usage_bytes", count), GRPC_OBJECT(5, "rss_bytes", count), GRPC_OBJECT(6, "page_faults", count),
+             GRPC_OBJECT(7, "major_page_faults", count));
 static const struct protobuf_field container_stats_fields[] = {
     {.number = 1, .name = "attributes", .type = PROTOBUF_MESSAGE, .message = &container_attributes},
+    GRPC_OBJECT(2, "cpu", cpu_usage),
+    GRPC_OBJECT(3, "memory", memory_usage),
     {.number = 4, .name = "writable_layer", .type = PROTOBUF_MESSAGE, .message = &disk},
     {0},
 };
@@ -513,6 +519,10 @@ static const struct protobuf_field disks_fields[] = {
     {0},
 };
 static const struct protobuf_message disks = {"ImageFsInfoResponse", disks_fields};
+
+/* containerd's introspection.proto */
+GRPC_MESSAGE(plugin, "Plugin", GRPC_STRING(1, "type"), GRPC_STRING(2, "id"), {.number = 5, .name = "exports", .type = PROTOBUF_MAP});
+GRPC_MESSAGE(plugins, "PluginsResponse", GRPC_OBJECTS(1, "plugins", plugin));
 /* clang-format on */
 
 #define RESPONSE_BYTES_MAX ((size_t)16 << 20) /* a kubelet's limit: a list has the annotations of all pods */
@@ -547,3 +557,6 @@ IMAGE(cri_image_status, "ImageStatus", image_one, image_status);
 IMAGE(cri_image_pull, "PullImage", image_pull, image_pulled);
 IMAGE(cri_image_remove, "RemoveImage", image_one, nothing);
 IMAGE(cri_image_disk, "ImageFsInfo", nothing, disks);
+
+const struct grpc_method containerd_plugins = {"/containerd.services.introspection.v1.Introspection/Plugins", &nothing,
+                                               &plugins, RESPONSE_BYTES_MAX};

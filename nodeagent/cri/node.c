@@ -1,7 +1,7 @@
 /* Monitors the CRI runtime's status, version and network, and removes orphaned sandboxes. cri.c owns this.
  *
- *   Status ──▶ Version ──▶ RuntimeConfig and Status every 5 s
- *                            └──▶ once, in parallel: ListPodSandbox ──▶ Stop and Remove each orphan */
+ *   Version ──▶ RuntimeConfig ──▶ Status, every 5 s
+ *                                   └──▶ once, in parallel: ListPodSandbox ──▶ Stop and Remove each orphan */
 #include "common/base.h"
 #include "nodeagent/cri/parts.h"
 
@@ -27,10 +27,11 @@ struct cri_monitor {
     bool known;                /* the first Status call has finished */
     bool swept;                /* orphaned sandboxes were listed */
     int64_t driver;            /* enum cri_cgroup_driver from RuntimeConfig; -1: the runtime does not report it there */
-    bool lacks_runtime_config; /* until the runtime is next down, because it may return as another version */
+    bool lacks_runtime_config; /* in this version */
     bool lacks_handler;        /* the default one */
-    char problem[ERR_MESSAGE_MAX], version[128], sandbox_image[256], network_directory[256], snapshotter[128];
-    struct json_doc *doc; /* holds the orphaned sandboxes */
+    char problem[ERR_MESSAGE_MAX], version[128], sandbox_image[256], network_directory[256];
+    char next_version[128]; /* it becomes `version` together with the features of that version */
+    struct json_doc *doc;   /* holds the orphaned sandboxes */
     struct json *leftovers;
     struct json_doc *handlers_doc;
     struct json *handlers; /* runtime handlers in the last Status; NULL: none */
@@ -41,7 +42,8 @@ struct cri_monitor {
 
 const char *runtime_cri_socket(const struct runtime_cri *rt, const struct grpc_method *method)
 {
-    return strstr(method->path, ".ImageService/") != NULL ? rt->image_socket : rt->socket;
+    return strstr(method->path, ".ImageService/") != NULL || method == &containerd_plugins ? rt->image_socket
+                                                                                           : rt->socket;
 }
 
 static void on_response(struct grpc_query *a, int status, const struct err *why)
@@ -145,15 +147,16 @@ static const struct json *handler_find(const struct json *status, const char *na
     return NULL;
 }
 
-/* containerd reports its configuration. Other runtimes may not. */
-static void config_read(struct cri_monitor *m, const struct json *status)
+static bool is_containerd_1(const struct cri_monitor *m)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *config = NULL;
-    const struct slice text = json_string_at(status, "info.config");
-    if (text.size > 0 && json_parse(d, text, &config, NULL) < 0)
-        config = NULL;
-    const struct slice directory = json_string_at(config, "cni.confDir");
+    const struct slice version = slice_str(m->version);
+    return slice_has_prefix(version, SLICE("containerd://1.")) || slice_has_prefix(version, SLICE("containerd://v1."));
+}
+
+/* containerd 1 lacks the CRI's handlers and cgroup driver, and 1.6 does not pin the sandbox image. Its configuration
+ * has these, in a format that no longer changes. `config` is NULL for other runtimes. */
+static void handlers_read(struct cri_monitor *m, const struct json *status, const struct json *config)
+{
     const char *handler = m->rt->default_handler;
     const struct json *runtimes = json_at(config, "containerd.runtimes");
     const struct json *runtime = json_get_slice(
@@ -162,25 +165,32 @@ static void config_read(struct cri_monitor *m, const struct json *status)
     m->lacks_handler = *handler != '\0' && lists_handlers && runtime == NULL && handler_find(status, handler) == NULL;
     if (!m->lacks_handler)
         driver_set(m, runtime);
-    (void)snprintf(m->snapshotter, sizeof m->snapshotter, "%.*s",
-                   SLICE_ARGS(json_string_at(config, "containerd.snapshotter")));
-    m->rt->place.features.cdi = json_bool_at(config, "enableCDI", json_get(config, "containerd") == NULL);
+
     (void)snprintf(m->sandbox_image, sizeof m->sandbox_image, "%.*s",
                    SLICE_ARGS(json_string(json_get(config, "sandboxImage"))));
-    (void)snprintf(m->network_directory, sizeof m->network_directory, "%.*s", SLICE_ARGS(directory));
+}
+
+/* No API has containerd's settings conf_dir and enable_cdi, so they come from the configuration in its verbose status.
+ * A missing key says nothing: the documented default of that version applies. */
+static void config_read(struct cri_monitor *m, const struct json *status)
+{
+    struct json_doc *d SCOPED_DOC = json_doc_new();
+    struct json *config = NULL;
+    const struct slice text = json_string_at(status, "info.config");
+    if (text.size > 0 && json_parse(d, text, &config, NULL) < 0)
+        config = NULL;
+    handlers_read(m, status, is_containerd_1(m) ? config : NULL);
+    m->rt->place.features.cdi = json_bool_at(config, "enableCDI", !is_containerd_1(m));
+
+    struct slice directory = json_string_at(config, "cni.confDir");
     if (directory.size == 0)
-        (void)snprintf(m->network_directory, sizeof m->network_directory, "%s",
-                       m->network.conf_dir != NULL ? m->network.conf_dir : HOST_CNI_CONFIGS);
-    json_doc_free(d);
+        directory = slice_str(m->network.conf_dir != NULL ? m->network.conf_dir : HOST_CNI_CONFIGS);
+    (void)snprintf(m->network_directory, sizeof m->network_directory, "%.*s", SLICE_ARGS(directory));
 }
 
 bool cri_monitor_knows(const struct cri_monitor *m) { return m->network_directory[0] != '\0'; }
 bool cri_monitor_is_starting(const struct cri_monitor *m) { return !m->known; }
 bool cri_monitor_heard(const struct cri_monitor *m, uint64_t since_ms) { return m->heard_ms >= since_ms; }
-const char *cri_monitor_snapshotter(const struct cri_monitor *m)
-{
-    return m->snapshotter[0] == '\0' ? "overlayfs" : m->snapshotter;
-}
 const char *cri_monitor_sandbox_image(const struct cri_monitor *m) { return m->sandbox_image; }
 
 /* --- its state --- */
@@ -289,18 +299,6 @@ static void on_sandboxes(struct cri_query *q, int status, const struct err *why)
 
 /* --- polling --- */
 
-static void on_version(struct cri_query *q, int status, const struct err *why)
-{
-    struct cri_monitor *m = container_of(q, struct cri_monitor, question);
-    if (status < 0)
-        problem_set(m, why->message);
-    else
-        (void)snprintf(m->version, sizeof m->version, "%.*s://%.*s",
-                       SLICE_ARGS(json_string(json_get(q->query.response, "runtime_name"))),
-                       SLICE_ARGS(json_string(json_get(q->query.response, "runtime_version"))));
-    loop_timer_start(&m->rt->env->loop, &m->timer, status < 0 ? CRI_RETRY_MS : 0);
-}
-
 static void sandboxes_list(struct cri_monitor *m)
 {
     struct json_doc *d = json_doc_new();
@@ -327,33 +325,27 @@ static void down_report(struct cri_monitor *m, const struct err *why)
 {
     char text[ERR_MESSAGE_MAX + 32];
     (void)snprintf(text, sizeof text, "container runtime is down: %s", why->message);
-    m->lacks_runtime_config = false;
     problem_set(m, text);
+    rest(m);
 }
 
 static void on_status(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_monitor *m = container_of(q, struct cri_monitor, question);
-    if (status == 0) {
-        m->heard_ms = clock_monotonic_ms(&m->rt->env->clock);
-        m->rt->place.features = features_read(q->query.response, m->rt->default_handler);
-        json_doc_free(m->handlers_doc);
-        m->handlers_doc = json_doc_new();
-        m->handlers = json_copy(m->handlers_doc, json_get(q->query.response, "runtime_handlers"));
-    }
     if (status < 0) {
         down_report(m, why);
-    } else if (m->version[0] != '\0') {
-        conditions_read(m, q->query.response);
-    }
-    if (status == 0 && m->version[0] == '\0') {
-        struct json_doc *d = json_doc_new();
-        q->done = on_version;
-        cri_query_start(m->rt, q, &cri_version, json_new_object(d), silent_ms(m));
-        json_doc_free(d);
         return;
     }
-    if (status == 0 && !m->swept && !cri_query_open(&m->sweep))
+
+    m->heard_ms = clock_monotonic_ms(&m->rt->env->clock);
+    memcpy(m->version, m->next_version, sizeof m->version);
+    m->rt->place.features = features_read(q->query.response, m->rt->default_handler);
+    json_doc_free(m->handlers_doc);
+    m->handlers_doc = json_doc_new();
+    m->handlers = json_copy(m->handlers_doc, json_get(q->query.response, "runtime_handlers"));
+    conditions_read(m, q->query.response);
+
+    if (!m->swept && !cri_query_open(&m->sweep))
         sandboxes_list(m);
     rest(m);
 }
@@ -373,7 +365,6 @@ static void on_runtime_config(struct cri_query *q, int status, const struct err 
     m->lacks_runtime_config = status < 0 && q->query.call.code == GRPC_UNIMPLEMENTED;
     if (status < 0 && !m->lacks_runtime_config) {
         down_report(m, why);
-        rest(m);
         return;
     }
     const struct json *platform = status < 0 ? NULL : json_get(q->query.response, "linux");
@@ -381,17 +372,34 @@ static void on_runtime_config(struct cri_query *q, int status, const struct err 
     status_query(m);
 }
 
-static void look(struct timer *t)
+static void on_version(struct cri_query *q, int status, const struct err *why)
 {
-    struct cri_monitor *m = container_of(t, struct cri_monitor, timer);
-    if (m->lacks_runtime_config || m->version[0] == '\0') {
+    struct cri_monitor *m = container_of(q, struct cri_monitor, question);
+    if (status < 0) {
+        down_report(m, why);
+        return;
+    }
+
+    (void)snprintf(m->next_version, sizeof m->next_version, "%.*s://%.*s",
+                   SLICE_ARGS(json_string(json_get(q->query.response, "runtime_name"))),
+                   SLICE_ARGS(json_string(json_get(q->query.response, "runtime_version"))));
+    if (m->lacks_runtime_config && strcmp(m->next_version, m->version) == 0) {
         status_query(m);
         return;
     }
-    struct json_doc *d = json_doc_new();
-    m->question.done = on_runtime_config;
-    cri_query_start(m->rt, &m->question, &cri_runtime_config, json_new_object(d), silent_ms(m));
-    json_doc_free(d);
+
+    struct json_doc *d SCOPED_DOC = json_doc_new();
+    q->done = on_runtime_config;
+    cri_query_start(m->rt, q, &cri_runtime_config, json_new_object(d), silent_ms(m));
+}
+
+/* The runtime can be updated between two polls. */
+static void look(struct timer *t)
+{
+    struct cri_monitor *m = container_of(t, struct cri_monitor, timer);
+    struct json_doc *d SCOPED_DOC = json_doc_new();
+    m->question.done = on_version;
+    cri_query_start(m->rt, &m->question, &cri_version, json_new_object(d), silent_ms(m));
 }
 
 struct cri_monitor *cri_monitor_new(struct runtime_cri *rt, const struct netns_options *network)

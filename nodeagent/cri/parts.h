@@ -58,6 +58,7 @@ struct cri_watch {
     int wanted, sent;                   /* signals; 0: none */
     bool over;                          /* the exit was reported; it is being removed */
     uint64_t layer_bytes, layer_inodes; /* last reported size of the writable layer */
+    struct runtime_usage usage;         /* as last reported */
 };
 
 /* watch.c */
@@ -87,8 +88,7 @@ void cri_monitor_free(struct cri_monitor *m);
 bool cri_monitor_knows(const struct cri_monitor *m);                    /* the runtime's status is known */
 bool cri_monitor_is_starting(const struct cri_monitor *m);              /* it has no result yet, not even a failure */
 bool cri_monitor_heard(const struct cri_monitor *m, uint64_t since_ms); /* it has responded since that monotonic time */
-const char *cri_monitor_sandbox_image(const struct cri_monitor *m);     /* "": the runtime does not report it */
-const char *cri_monitor_snapshotter(const struct cri_monitor *m);       /* containerd's default if it reports none */
+const char *cri_monitor_sandbox_image(const struct cri_monitor *m);     /* "": the runtime pins it */
 /* The process ID in the `info` of a status; 0: the runtime does not report it. */
 int cri_info_pid(const struct json *response);
 struct json *cri_by_id(struct json_doc *d, const char *id); /* {"id": id, "verbose": true} */

@@ -300,6 +300,19 @@ bool cri_watch_any(const struct runtime_cri *rt, const char *uid)
 
 /* --- writable layers --- */
 
+static struct runtime_usage usage_of(const struct json *stats, uint64_t at_ms)
+{
+    return (struct runtime_usage){
+        .at_ms = json_get(stats, "cpu") != NULL && json_get(stats, "memory") != NULL ? at_ms : 0,
+        .cpu_ns = (uint64_t)json_int_at(stats, "cpu.usage_core_nano_seconds.value", 0),
+        .working_set_bytes = (uint64_t)json_int_at(stats, "memory.working_set_bytes.value", 0),
+        .available_bytes = (uint64_t)json_int_at(stats, "memory.available_bytes.value", 0),
+        .charged_bytes = (uint64_t)json_int_at(stats, "memory.usage_bytes.value", 0),
+        .rss_bytes = (uint64_t)json_int_at(stats, "memory.rss_bytes.value", 0),
+        .page_faults = (uint64_t)json_int_at(stats, "memory.page_faults.value", 0),
+        .major_page_faults = (uint64_t)json_int_at(stats, "memory.major_page_faults.value", 0)};
+}
+
 static void on_layers(struct cri_query *q, int status, const struct err *why)
 {
     struct runtime_cri *rt = container_of(q, struct runtime_cri, layers);
@@ -317,6 +330,7 @@ static void on_layers(struct cri_query *q, int status, const struct err *why)
             struct cri_watch *w = container_of(at, struct cri_watch, link);
             if (!slice_is(id, w->id))
                 continue;
+            w->usage = usage_of(i.value, rt->layers_at_ms);
             w->layer_bytes = (uint64_t)json_int_at(i.value, "writable_layer.used_bytes.value", 0);
             w->layer_inodes = (uint64_t)json_int_at(i.value, "writable_layer.inodes_used.value", 0);
             if (age_ms > (int64_t)rt->layers_age_ms)
@@ -325,16 +339,31 @@ static void on_layers(struct cri_query *q, int status, const struct err *why)
     }
 }
 
-struct runtime_layer_usage runtime_cri_layers(struct runtime_cri *rt, const char *uid, const char *container)
+static void stats_refresh(struct runtime_cri *rt, uint64_t now_ms)
 {
-    struct runtime_layer_usage usage = {0};
-    const uint64_t now_ms = clock_monotonic_ms(&rt->env->clock);
     if (!cri_query_open(&rt->layers) && (rt->layers_at_ms == 0 || now_ms - rt->layers_at_ms >= LAYERS_KEEP_MS)) {
         struct json_doc *d = json_doc_new();
         rt->layers.done = on_layers;
         cri_query_start(rt, &rt->layers, &cri_container_stats, json_new_object(d), rt->request_ms);
         json_doc_free(d);
     }
+}
+
+struct runtime_usage runtime_cri_usage(struct runtime_cri *rt, const char *uid, const char *container)
+{
+    const struct cri_watch *w = cri_watch_find(rt, uid, container);
+    if (w == NULL || w->process.pid > 0)
+        return (struct runtime_usage){0};
+
+    stats_refresh(rt, clock_monotonic_ms(&rt->env->clock));
+    return w->usage;
+}
+
+struct runtime_layer_usage runtime_cri_layers(struct runtime_cri *rt, const char *uid, const char *container)
+{
+    struct runtime_layer_usage usage = {0};
+    const uint64_t now_ms = clock_monotonic_ms(&rt->env->clock);
+    stats_refresh(rt, now_ms);
     LIST_FOR_EACH(at, &rt->watches)
     {
         const struct cri_watch *w = container_of(at, struct cri_watch, link);

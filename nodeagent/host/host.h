@@ -234,8 +234,13 @@ void host_users_unstage(void); /* once the container has it */
  *
  * A part also has its "target" in the container, and what its pod has "asked" for: {"readOnly", "restrictions"}. If it
  * is on another mount than `root`, FOLDER/HOST_SUBPATH_OPTIONS.json gets those together with that mount's, under
- * the key "target". They replace the options that came from the volume's root. */
+ * the key "target". They replace the options that came from the volume's root. With "recursiveReadOnly", the part and
+ * the mounts below it become read-only.
+ *
+ * FOLDER/HOST_MOUNT_POINTS.json lists {"root", "path", "source"}. Each `path` is created below `root`: as a file if
+ * `source` is one, and otherwise as a directory. */
 #define HOST_SUBPATHS "subpaths"
+#define HOST_MOUNT_POINTS "mount-points"
 #define HOST_SUBPATH_OPTIONS "subpath-options"
 #define HOST_SUBPATHS_BYTES_MAX ((size_t)1024 * 1024) /* of either file */
 int host_subpaths_mount(const char *folder, int machine_mounts, int node_mounts, struct err *reterr);
@@ -337,7 +342,7 @@ int host_program_run(const char *const *argv, struct buf *out, struct err *reter
 int host_apparmor_find(const char *name); /* 0: it is loaded; ERR_NOT_FOUND: it is not; else that is unknown */
 int host_apparmor_load(struct err *reterr); /* that profile, unless the kernel has it; waits, and is for shims */
 
-/* Shared by host_linux.c and host_linux_shim.c. */
-int host_cover_hybrid_cgroup(struct err *reterr);
+/* The cover of host_private_mounts, for a runtime that creates a container in `cgroup`; NULL: for none. */
+int host_cover_hybrid_cgroup(const char *cgroup, struct err *reterr);
 
 #endif

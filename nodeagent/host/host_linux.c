@@ -46,7 +46,7 @@
 
 /* The runtime takes the cover for one more hierarchy and leaves a file in it for each container that it starts: each shim covers
  * it afresh, so that these end with their container. */
-int host_cover_hybrid_cgroup(struct err *reterr)
+int host_cover_hybrid_cgroup(const char *cgroup, struct err *reterr)
 {
     struct stat unified, above;
     bool is_mounted = stat(CGROUP_UNIFIED, &unified) == 0 && stat(CGROUP_ROOT, &above) == 0 && unified.st_dev != above.st_dev;
@@ -54,7 +54,14 @@ int host_cover_hybrid_cgroup(struct err *reterr)
         return 0;
     if (mount("none", CGROUP_UNIFIED, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, "size=1m,mode=755") != 0)
         return err_set_errno(reterr, errno, "cover %s", CGROUP_UNIFIED);
-    return 0;
+    if (cgroup == NULL)
+        return 0;
+
+    /* crun still enters the container's cgroup there, and only its earlier versions create this file. */
+    char *directory SCOPED_TEXT = mem_printf(CGROUP_UNIFIED "/%s", cgroup);
+    char *processes SCOPED_TEXT = mem_printf("%s/cgroup.procs", directory);
+    const int rv = host_mkdirs(directory, 0755, reterr);
+    return rv < 0 ? rv : host_write_file(processes, (struct slice){0}, 0644, reterr);
 }
 
 int host_machine_mounts(struct err *reterr)
@@ -69,7 +76,7 @@ int host_private_mounts(struct err *reterr)
         return err_set_errno(reterr, errno, "cannot create a mount namespace (the agent must run as root)");
     if (mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
         return err_set_errno(reterr, errno, "cannot disable mount propagation to the host");
-    return host_cover_hybrid_cgroup(reterr);
+    return host_cover_hybrid_cgroup(NULL, reterr);
 }
 
 /* --- files --- */

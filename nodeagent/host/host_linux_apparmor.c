@@ -41,7 +41,13 @@ static const char whole_profile[] =
              "  deny network alg,\n  deny network vsock,\n"
              "  deny mount,\n"
              "  deny /proc/{kcore,kmem,mem,sysrq-trigger} rwklx,\n"
+             /* In /proc, only the directories of processes and the settings of shared memory are writable. */
+             "  deny /proc/* w,\n"
+             "  deny /proc/{[^0-9s/],s[^y/],sys[^/]}*/** w,\n"
+             "  deny /proc/sys/{[^k],kernel/[^s],kernel/s[^h]}** w,\n"
              "  deny /proc/sys/kernel/{core_pattern,modprobe,hotplug} wklx,\n"
+             /* In /sys, only the cgroups are. */
+             "  deny /sys/{[^f],f[^s],fs/[^c],fs/c[^g]}*/** wklx,\n"
              "  deny /sys/{firmware,kernel/security,fs/bpf,devices/virtual/powercap}/** rwklx,\n"
              "  deny /sys/kernel/{debug,tracing}/** rwklx,\n"
              "}\n";

@@ -201,8 +201,6 @@ static int runtime_run(struct shim *s, const char *const *arguments, const int s
 {
     const char *argv[16] = {s->runtime, "--root", s->state, "--log", "runtime.log"};
     size_t count = 5;
-    if (strcmp(s->runtime, "crun") == 0)
-        argv[count++] = "--cgroup-manager=cgroupfs";
     for (; *arguments != NULL && count < ARRAY_LEN(argv) - 1; arguments++)
         argv[count++] = *arguments;
     pid_t pid = fork();
@@ -281,7 +279,7 @@ static int namespace_enter(struct shim *s)
         report(s, "%s", err.message);
         return -1;
     }
-    if (host_cover_hybrid_cgroup(&err) < 0 || (s->users > 0 && layers_map(s, &err) < 0) || (s->memory != NULL && host_memory_open(s->memory, &err) < 0) ||
+    if (host_cover_hybrid_cgroup(s->cgroup, &err) < 0 || (s->users > 0 && layers_map(s, &err) < 0) || (s->memory != NULL && host_memory_open(s->memory, &err) < 0) ||
         (s->memory != NULL && host_images_mount(s->folder, s->layers_folder, &err) < 0)) {
         report(s, "%s", err.message);
         return -1;

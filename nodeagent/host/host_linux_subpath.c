@@ -107,11 +107,8 @@ static int make_directory(int parent, const char *name, mode_t mode)
 
 /* Opens `path` below `root` and creates missing directories. Each prefix is resolved from the root, because a link
  * may point upward. */
-static int reach(int root, const char *root_path, const char *path)
+static int reach(int root, const char *root_path, const char *path, mode_t mode)
 {
-    struct stat volume; /* as under a kubelet, new directories get the volume's mode */
-    if (fstat(root, &volume) != 0)
-        return -errno;
     char *copy = mem_strdup(path);
     int at = fcntl(root, F_DUPFD_CLOEXEC, 0);
     if (at < 0)
@@ -122,7 +119,7 @@ static int reach(int root, const char *root_path, const char *path)
         *end = '\0';
         int next = open_below(root, root_path, copy);
         if (next == -ENOENT && *part != '\0')
-            next = make_directory(at, part, volume.st_mode & 07777);
+            next = make_directory(at, part, mode);
         (void)close(at);
         at = next;
         *end = after;
@@ -203,9 +200,10 @@ static int mount_get(struct part *p, struct err *reterr)
     int volume SCOPED_FD = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC); /* as in open_mounted */
     if (volume < 0 && errno == ENOTDIR)
         volume = open(root, O_PATH | O_CLOEXEC); /* a hostPath may be a file or a socket */
-    if (volume < 0)
+    struct stat st;                              /* as under a kubelet, new directories get the volume's mode */
+    if (volume < 0 || fstat(volume, &st) != 0)
         return err_set_errno(reterr, errno, "open %s", root);
-    const int place = p->place = reach(volume, root, p->path);
+    const int place = p->place = reach(volume, root, p->path, st.st_mode & 07777);
     if (place == -EXDEV || place == -ELOOP)
         return err_set(reterr, ERR_INVALID, "a symbolic link in the path points outside the volume");
     if (place < 0)
@@ -330,6 +328,53 @@ static int targets_make(const char *targets, const struct json *list, struct err
     return rv;
 }
 
+/* Returns 0 or -errno. A source that does not exist yet is an image's VOLUME. */
+static int mount_point_make(const char *root, const char *path, const char *source)
+{
+    struct stat st;
+    const bool is_file = stat(source, &st) == 0 && !S_ISDIR(st.st_mode);
+    const char *name = is_file ? basename(path) : strchr(path, '\0');
+    char *directory SCOPED_TEXT = mem_slice_dup(slice_of(path, (size_t)(name - path)));
+
+    const int volume SCOPED_FD = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    const int place SCOPED_FD = volume < 0 ? -errno : reach(volume, root, directory, 0755);
+    if (place < 0)
+        return place;
+    return !is_file || mknodat(place, name, S_IFREG | 0644, 0) == 0 || errno == EEXIST ? 0 : -errno;
+}
+
+/* A path through a link that leaves the volume, or through a file, is left to the runtime. It resolves links in the
+ * container's root. */
+static int mount_points_make(const char *directory, struct json_doc *d, struct err *reterr)
+{
+    struct json *list = NULL;
+    const int rv = host_list_read(directory, HOST_MOUNT_POINTS, HOST_SUBPATHS_BYTES_MAX, d, &list, reterr);
+    for (struct json_iterator at = json_iterate(list); rv == 0 && json_next(&at);) {
+        const char *root = json_string_at(at.value, "root").data, *path = json_string_at(at.value, "path").data;
+        const char *source = json_string_at(at.value, "source").data;
+        if (root == NULL || path == NULL || source == NULL)
+            return err_set(reterr, ERR_CORRUPT, HOST_MOUNT_POINTS ".json is corrupt");
+
+        const int number = -mount_point_make(root, path, source);
+        if (number != 0 && number != EXDEV && number != ELOOP && number != ENOTDIR)
+            return err_set_errno(reterr, number, "create the mount point %.200s in a read-only volume", path);
+    }
+    return rv;
+}
+
+/* A runtime that does not know the option "rro" would ignore it. */
+static int parts_seal(const char *targets, const struct json *list, struct err *reterr)
+{
+    struct mount_attr read_only = {.attr_set = MOUNT_ATTR_RDONLY};
+    for (struct json_iterator at = json_iterate(list); json_next(&at);) {
+        char *target SCOPED_TEXT = mem_printf("%s/%zu", targets, (size_t)at.position - 1);
+        if (json_bool_at(at.value, "recursiveReadOnly", false) &&
+            mount_setattr(AT_FDCWD, target, AT_RECURSIVE, &read_only, sizeof read_only) != 0)
+            return err_set_errno(reterr, errno, "make volume %s read-only", json_string_at(at.value, "volume").data);
+    }
+    return 0;
+}
+
 int host_subpaths_mount(const char *directory, int machine_mounts, int node_mounts, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -359,6 +404,10 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
                            expression != NULL ? expression : path, *path == '\0' ? "" : " of ", volume);
         mem_free(target);
     }
+    if (rv == 0)
+        rv = mount_points_make(directory, d, reterr);
+    if (rv == 0)
+        rv = parts_seal(targets, list, reterr);
     if (rv == 0 && json_size(by_target) > 0)
         rv = host_json_write(options_file, by_target, 0640, reterr);
     mem_free(targets);

@@ -64,13 +64,7 @@ static int root_mount(const char *directory, struct err *reterr)
 /* The container inherits the runtime's streams, so they are a file and not the agent's pipes. */
 static void runtime_become(const char *runtime, const char *verb, const char *option)
 {
-    const char *argv[8] = {runtime, "--root", mem_printf("%s/state", getcwd(NULL, 0))};
-    size_t n = 3;
-    if (strcmp(runtime, "crun") == 0)
-        argv[n++] = "--cgroup-manager=cgroupfs";
-    argv[n++] = verb;
-    argv[n++] = option;
-    argv[n] = "trial";
+    const char *argv[] = {runtime, "--root", mem_printf("%s/state", getcwd(NULL, 0)), verb, option, "trial", NULL};
 
     const int fd = open("output", O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     for (int i = 0; i < 3; i++)
@@ -104,6 +98,8 @@ static int runtime_try(const char *runtime, const char *verb, const char *option
 static int container_try(const char *directory, const char *runtime, const char *cgroup, struct err *reterr)
 {
     int rv = host_private_mounts(reterr);
+    if (rv == 0)
+        rv = host_cover_hybrid_cgroup(cgroup, reterr);
     if (rv == 0)
         rv = directories_make(directory, reterr);
     if (rv == 0)

@@ -266,8 +266,7 @@ struct json *agent_runtime_images(void *agent, struct json_doc *d, size_t max)
 struct json *agent_runtime_handlers(void *agent, struct json_doc *d)
 {
     const struct nodeagent *a = agent;
-    return a->cri != NULL ? runtime_cri_handlers(a->cri, d)
-                          : runtime_handlers_status(a->runtime_handlers, a->default_handler, d);
+    return a->cri != NULL ? runtime_cri_handlers(a->cri, d) : runtime_handlers_status(a->runtime_handlers, d);
 }
 
 const struct runtime_features *agent_runtime_features(void *agent)
@@ -325,6 +324,11 @@ void agent_runtime_metrics(const struct nodeagent *a, struct buf *out)
 struct runtime_layer_usage agent_runtime_layers(const struct nodeagent *a, const char *uid, const char *container)
 {
     return a->cri == NULL ? (struct runtime_layer_usage){0} : runtime_cri_layers(a->cri, uid, container);
+}
+
+struct runtime_usage agent_runtime_usage(const struct nodeagent *a, const char *uid, const char *container)
+{
+    return a->cri == NULL ? (struct runtime_usage){0} : runtime_cri_usage(a->cri, uid, container);
 }
 
 char *agent_runtime_attempt_directory(const struct nodeagent *a, const struct pod_worker *w, const char *container)

@@ -29,6 +29,8 @@ const char *agent_runtime_network_problem(const struct nodeagent *a); /* the sam
 void agent_runtime_metrics(const struct nodeagent *a, struct buf *out);
 /* The usage of a writable layer outside the agent's directory. `container` NULL: the sum for the pod. */
 struct runtime_layer_usage agent_runtime_layers(const struct nodeagent *a, const char *uid, const char *container);
+/* A CRI runtime's own measurement. The built-in runtime has none. */
+struct runtime_usage agent_runtime_usage(const struct nodeagent *a, const char *uid, const char *container);
 /* The directory with everything else that a container has written, except its log. As under a kubelet, exited
  * attempts do not count. The caller frees the path. NULL: the container is not running. */
 char *agent_runtime_attempt_directory(const struct nodeagent *a, const struct pod_worker *w, const char *container);

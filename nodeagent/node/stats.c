@@ -103,8 +103,10 @@ static bool read_cgroup(const char *path, struct usage_reading *ret)
 static void record(struct stats *s, const char *meter, struct usage_entry *e, struct usage_report *ret)
 {
     struct usage_meter young = {0}, *m = meter_of(s, meter, e, ret == NULL);
-    e->at_ms = clock_wall_ms(&s->agent->env->clock);
-    e->reading.at_ms = clock_monotonic_ms(&s->agent->env->clock);
+    const uint64_t now_ms = clock_monotonic_ms(&s->agent->env->clock);
+    if (e->reading.at_ms == 0)
+        e->reading.at_ms = now_ms;
+    e->at_ms = clock_wall_ms(&s->agent->env->clock) - (int64_t)(now_ms - e->reading.at_ms);
     uint64_t age_ms = created_ms(e) == 0 ? UINT64_MAX : (uint64_t)MAX(e->at_ms - e->started_ms, (int64_t)0);
     if (ret == NULL || m == NULL)
         usage_meter_sample(m == NULL ? &young : m, &e->reading, age_ms);
@@ -150,10 +152,28 @@ static struct usage_swap read_swap(const char *path)
     return swap;
 }
 
-/* False: the cgroup cannot be read. */
+static bool read_from_runtime(struct stats *s, struct usage_entry *e)
+{
+    const struct runtime_usage u = agent_runtime_usage(s->agent, e->uid, e->container);
+    if (u.at_ms == 0)
+        return false;
+
+    e->reading =
+        (struct usage_reading){.at_ms = u.at_ms,
+                               .cpu_ns = u.cpu_ns,
+                               .memory_bytes = u.working_set_bytes,
+                               .charged_bytes = u.charged_bytes,
+                               .rss_bytes = u.rss_bytes,
+                               .page_faults = u.page_faults,
+                               .major_page_faults = u.major_page_faults,
+                               .limit_bytes = u.available_bytes == 0 ? 0 : u.available_bytes + u.working_set_bytes};
+    return true;
+}
+
+/* False: the usage is not known. Under gVisor or Kata, a container's cgroup on the host is missing, or lacks its processes. */
 static bool measure(struct stats *s, const char *path, struct usage_entry *e, struct usage_report *ret)
 {
-    const bool read = read_cgroup(path, &e->reading);
+    const bool read = (e->container != NULL && read_from_runtime(s, e)) || read_cgroup(path, &e->reading);
     if (read && ret != NULL)
         e->swap = read_swap(path);
     if (read && ret != NULL && ret->wants_pressure)

@@ -65,16 +65,14 @@ int runtime_handlers_find(const char *configured, const char *name, struct arena
     return 0;
 }
 
-/* The features of other programs than crun and runc are not known. */
-static struct json *handler_of(struct json_doc *d, struct slice name, struct slice program)
+/* The shim does the part of both features that not every program has: read-only mounts below a volume, and ID-mapped
+ * mounts. */
+static struct json *handler_of(struct json_doc *d, struct slice name)
 {
     struct json *handler = json_new_object(d), *features = json_ensure_object(d, handler, "features");
-    while (slice_find(program, '/') < program.size)
-        (void)slice_cut(&program, '/');
-    const bool has_features = program_in(SLICE(BUILT_IN), program).data != NULL;
     json_set_string(d, handler, "name", name);
-    json_set_bool(d, features, "recursiveReadOnlyMounts", has_features);
-    json_set_bool(d, features, "userNamespaces", has_features);
+    json_set_bool(d, features, "recursiveReadOnlyMounts", true);
+    json_set_bool(d, features, "userNamespaces", true);
     return handler;
 }
 
@@ -85,16 +83,15 @@ static void installed_add(struct json_doc *d, struct json *handlers, struct slic
         const struct slice name = slice_cut(&rest, '=');
         char *program = mem_slice_dup(rest);
         if (program_in(replacements, name).data == NULL && host_program_exists(program))
-            json_append(handlers, handler_of(d, name, rest));
+            json_append(handlers, handler_of(d, name));
         mem_free(program);
     }
 }
 
-struct json *runtime_handlers_status(const char *configured, const char *fallback, struct json_doc *d)
+struct json *runtime_handlers_status(const char *configured, struct json_doc *d)
 {
     struct json *handlers = json_new_array(d);
-    json_append(handlers,
-                handler_of(d, SLICE(""), fallback == NULL ? SLICE("crun") : program_of(configured, fallback)));
+    json_append(handlers, handler_of(d, SLICE("")));
     installed_add(d, handlers, SLICE(BUILT_IN), slice_str(configured));
     installed_add(d, handlers, slice_str(configured), (struct slice){0});
     return handlers;

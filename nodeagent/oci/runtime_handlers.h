@@ -16,6 +16,6 @@ int runtime_handlers_find(const char *configured, const char *name, struct arena
                           struct err *reterr);
 
 /* Node.status.runtimeHandlers: the default handler, and those whose program is installed. */
-struct json *runtime_handlers_status(const char *configured, const char *fallback, struct json_doc *d);
+struct json *runtime_handlers_status(const char *configured, struct json_doc *d);
 
 #endif

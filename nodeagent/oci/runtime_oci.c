@@ -984,7 +984,6 @@ int runtime_oci_new(struct env *env, const struct runtime_oci_options *o, struct
     rt->pause_image = mem_strdup(o->pause_image);
     const struct runtime_place_options place = {o->root, o->self, o->node_ip, o->cluster_dns, o->cluster_domain, o->resolv_conf, o->pod_pids_max, o->reserved, o->policy};
     rt->place.mounts_of = runtime_oci_sandbox_shim;
-    rt->place.needs_mount_points = runtime_oci_uses_runc;
     rt->place.shims_expose = true;
     rt->place.features = (struct runtime_features){.recursive_read_only = true, .strict_groups = true};
     int rv = runtime_place_init(&rt->place, env, &place, reterr);

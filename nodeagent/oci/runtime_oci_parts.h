@@ -50,7 +50,6 @@ char *runtime_oci_config(const struct runtime_oci *rt, const char *uid, const ch
 /* The runtime program of a pod. The file of this name in its sandbox's directory records it, if it is not the default. */
 #define RUNTIME_OCI_PROGRAM_FILE "program"
 const char *runtime_oci_program(const struct runtime_oci *rt, const char *uid, struct arena *arena);
-bool runtime_oci_uses_runc(const struct runtime_place *p, const char *uid);
 /* The runtime program with its own options into `argv`, to ask it about container `id`; how many they are, at most 4. */
 size_t runtime_oci_argv(const struct runtime_oci *rt, const char *uid, const char *id, const char **argv, struct arena *arena);
 /* The process id in FOLDER/NAME; 0: none there. */

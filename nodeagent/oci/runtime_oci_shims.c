@@ -144,23 +144,12 @@ const char *runtime_oci_program(const struct runtime_oci *rt, const char *uid, s
     return program;
 }
 
-bool runtime_oci_uses_runc(const struct runtime_place *p, const char *uid)
-{
-    struct arena arena = {0};
-    const char *program = runtime_oci_program(container_of(p, struct runtime_oci, place), uid, &arena);
-    const bool is_runc = strcmp(basename(program), "runc") == 0;
-    arena_clear(&arena);
-    return is_runc;
-}
-
 size_t runtime_oci_argv(const struct runtime_oci *rt, const char *uid, const char *id, const char **argv, struct arena *arena)
 {
     size_t n = 0;
     argv[n++] = runtime_oci_program(rt, uid, arena);
     argv[n++] = "--root";
     argv[n++] = state_of(rt, uid, id, arena);
-    if (strcmp(argv[0], "crun") == 0)
-        argv[n++] = "--cgroup-manager=cgroupfs";
     return n;
 }
 

@@ -146,9 +146,7 @@ static void exec_start(struct stream *s, const char *uid, const char *container)
     s->argv[n++] = s->rt->place.self;
     s->argv[n++] = "exec";
     s->argv[n++] = s->request->terminal ? "terminal" : "stream";
-    /* Except for crun, runtimes hand a terminal over only if they do not wait for the command. */
-    const bool detaches = s->request->terminal && strcmp(runtime_oci_program(s->rt, uid, &s->arena), "crun") != 0;
-    if (detaches) {
+    if (s->request->terminal) { /* runc's command line hands a terminal over only with --detach */
         s->argv[n++] = s->rt->place.self;
         s->argv[n++] = "await";
         s->argv[n++] = arena_printf(&s->arena, "%s/pid", s->folder);
@@ -164,9 +162,8 @@ static void exec_start(struct stream *s, const char *uid, const char *container)
     if (s->request->terminal) {
         s->argv[n++] = "--console-socket";
         s->argv[n++] = HOST_EXEC_CONSOLE;
-    }
-    if (detaches)
         s->argv[n++] = "--detach";
+    }
     s->argv[n++] = id;
     s->argv[n] = NULL;
     ASSERT(n < ARRAY_LEN(s->argv));

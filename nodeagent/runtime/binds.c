@@ -58,9 +58,10 @@ static int sub_path_list(struct binds *b, const struct pod_mount *m, const struc
 {
     const unsigned restrictions = b->restricts_sources ? option_restrictions(real) : 0;
     const bool is_shared = is_of_host && m->propagation == POD_MOUNTS_SHARED;
+    const bool is_recursive = m->recursive != POD_RECURSIVE_NEVER && !b->restricts_sources; /* CRI has a field */
     const char *path = m->sub_path == NULL ? "" : m->sub_path;
     int rv = m->expand ? sub_path_expand(b, m->sub_path, &path, reterr) : 0;
-    if (rv < 0 || (*path == '\0' && !is_shared && restrictions == 0))
+    if (rv < 0 || (*path == '\0' && !is_shared && restrictions == 0 && !is_recursive))
         return rv;
     struct json *part = json_new_object(b->doc);
     json_set_str(b->doc, part, "volume", m->volume);
@@ -71,6 +72,7 @@ static int sub_path_list(struct binds *b, const struct pod_mount *m, const struc
     json_set_bool(b->doc, part, "shared", is_shared);
     json_set_bool(b->doc, part, "slave", m->propagation != POD_MOUNTS_SHARED);
     json_set_int(b->doc, part, "restrictions", restrictions);
+    json_set_bool(b->doc, part, "recursiveReadOnly", is_recursive);
 
     struct json *asked = json_ensure_object(b->doc, part, "asked");
     json_set_bool(b->doc, asked, "readOnly", binds_is_read_only(m, real));
@@ -170,14 +172,16 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
     const bool is_read_only_on_host = json_bool_at(found, "readOnly", false); /* crun would remount it as writable */
     const bool is_of_filesystem =
         !requests_read_only(b->pod, m, &real) && json_bool_at(found, "readOnlyFilesystem", false);
-    b->binds[b->count++] = (struct oci_bind){.source = source,
-                                             .target = m->path,
-                                             .read_only = binds_is_read_only(m, &real) || is_read_only_on_host,
-                                             .read_only_filesystem = is_of_filesystem,
-                                             .propagation = m->propagation,
-                                             .recursive = m->recursive != POD_RECURSIVE_NEVER && b->can_recurse,
-                                             .restrictions = restrictions_of(&real, found),
-                                             .has_pod_owners = is_image};
+    b->binds[b->count++] =
+        (struct oci_bind){.source = source,
+                          .target = m->path,
+                          .read_only = binds_is_read_only(m, &real) || is_read_only_on_host,
+                          .read_only_filesystem = is_of_filesystem,
+                          .propagation = m->propagation,
+                          .recursive = m->recursive != POD_RECURSIVE_NEVER && b->can_recurse,
+                          .restrictions = restrictions_of(&real, found),
+                          .has_pod_owners = is_image,
+                          .is_pod_volume = real.kind == POD_VOLUME_EMPTY_DIR || real.kind == POD_VOLUME_FILES};
     if (!is_image && real.kind != POD_VOLUME_FILES)
         b->written[b->written_count++] = source;
     return 0;
@@ -301,6 +305,38 @@ static int volumes_bind(struct binds *b, struct err *reterr)
     return rv;
 }
 
+/* The bind in which the mount point of binds[index] is; NULL: the container's root. */
+static const struct oci_bind *outer_bind(const struct binds *b, size_t index)
+{
+    const char *target = b->binds[index].target;
+    for (size_t i = index; i-- > 0;) {
+        const size_t size = strlen(b->binds[i].target);
+        if (strncmp(target, b->binds[i].target, size) == 0 && target[size] == '/')
+            return &b->binds[i];
+    }
+    return NULL;
+}
+
+/* Only some runtimes create a mount point in a read-only mount. Other volumes than the pod's own are left as they are,
+ * because the pod may not write to them. */
+static int mount_points_list(struct binds *b, struct err *reterr)
+{
+    struct json_doc *d SCOPED_DOC = json_doc_new();
+    struct json *list = json_new_array(d);
+    for (size_t i = 0; i < b->count; i++) {
+        const struct oci_bind *inner = &b->binds[i], *outer = outer_bind(b, i);
+        if (outer == NULL || !outer->read_only || !outer->is_pod_volume)
+            continue;
+
+        struct json *entry = json_new_object(d);
+        json_set_str(d, entry, "root", outer->source);
+        json_set_str(d, entry, "path", inner->target + strlen(outer->target) + 1);
+        json_set_str(d, entry, "source", inner->filesystem == NULL ? inner->source : "/");
+        json_append(list, entry);
+    }
+    return list_write(b, HOST_MOUNT_POINTS, list, reterr);
+}
+
 static int stage(struct binds *b, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -352,5 +388,7 @@ int binds_build(struct binds *b, struct err *reterr)
         (struct oci_bind){.source = message, .target = pod_path_clean(b->arena, slice_str(b->container->message_path))};
     binds_sort(b);
     rv = host_write_file(message, (struct slice){0}, 0666, reterr);
+    if (rv == 0)
+        rv = mount_points_list(b, reterr);
     return rv == 0 && b->own_users ? stage(b, reterr) : rv;
 }

@@ -87,7 +87,7 @@ static const struct {
     const char *calls[28];
 } banned[] = {
     {WITH(SYS_ADMIN), {"clone3", "fanotify_init", "fsconfig", "fsmount", "fsopen", "fspick", "lookup_dcookie", "mount",
-                       "mount_setattr", "move_mount", "open_tree", "open_tree_attr", "quotactl", "quotactl_fd", "setdomainname",
+                       "mount_setattr", "move_mount", "open_tree", "quotactl", "quotactl_fd", "setdomainname",
                        "sethostname", "setns", "umount", "umount2", "unshare"}},
     {WITH(SYS_ADMIN) | WITH(BPF), {"bpf"}},
     {WITH(SYS_ADMIN) | WITH(PERFMON), {"perf_event_open"}},

@@ -18,6 +18,7 @@ struct oci_bind {
     bool recursive;        /* the mounts below it are read-only, too */
     unsigned restrictions; /* HOST_NO_EXEC and the like */
     bool has_pod_owners; /* made of the image's layers: with hostUsers false its owners are mapped already */
+    bool is_pod_volume;  /* an emptyDir, or files made from API objects */
     const struct json *filesystem; /* a CDI mount with "type" and "options", such as a tmpfs; NULL: it is a bind mount */
 };
 

@@ -152,6 +152,12 @@ struct runtime_policy {
     int log_files;         /* of a container; 0: the default */
 };
 
+/* A container's usage as its runtime measures it. */
+struct runtime_usage {
+    uint64_t at_ms; /* monotonic; 0: not known */
+    uint64_t cpu_ns, working_set_bytes, available_bytes, charged_bytes, rss_bytes, page_faults, major_page_faults;
+};
+
 struct runtime_layer_usage {
     uint64_t bytes, inodes;
     uint64_t age_ms; /* of the runtime's oldest measurement of any layer */

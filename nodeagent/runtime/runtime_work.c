@@ -509,7 +509,6 @@ int runtime_work_volumes_put(struct runtime_work *w)
         if (strchr("-:TZ", *at) != NULL)
             *at = '_';
     v.stamp = stamp;
-    v.needs_mount_points = w->place->needs_mount_points == NULL || w->place->needs_mount_points(w->place, v.pod->uid);
     v.memory = runtime_memory_of(w->place, w->request->pod->uid, &w->arena);
     return volumes_mount(&v, &w->err);
 }
@@ -711,14 +710,13 @@ static bool has_secret_variables(const struct pod_container *c)
     return has;
 }
 
-/* crun and runc quote a program that they cannot execute, after its variables were expanded. */
+/* A runtime may quote a program that it cannot execute, after its variables were expanded. */
 static void hide_expanded_program(const struct pod_container *c, struct err *why)
 {
     const char *program = c->command != NULL ? c->command[0] : c->args != NULL ? c->args[0] : NULL;
-    if (program != NULL && strstr(program, "$(") != NULL && has_secret_variables(c) &&
-        strstr(why->message, "exec") != NULL)
+    if (program != NULL && strstr(program, "$(") != NULL && has_secret_variables(c))
         (void)err_set(why, why->code,
-                      "cannot execute the command with \"%.200s\"; the runtime's message is omitted, because it may "
+                      "cannot start the command with \"%.200s\"; the runtime's message is omitted, because it may "
                       "quote a Secret",
                       program);
 }

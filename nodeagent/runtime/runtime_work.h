@@ -36,7 +36,6 @@ struct runtime_place {
     struct node_reservation reserved; /* not available to pods */
     /* Returns a process in the mount namespace that has the pod's tmpfs and private mounts; 0: there is none yet. */
     int (*mounts_of)(const struct runtime_place *p, const char *uid);
-    bool (*needs_mount_points)(const struct runtime_place *p, const char *uid); /* as in struct volumes; NULL: always */
 };
 
 struct runtime_place_options {

@@ -175,24 +175,18 @@ static int put_token(struct volume_files *v, const struct pod *p, const struct p
     return rv;
 }
 
-/* The volume is mounted read-only, so the runtime cannot create them. A subPath may be a file, which a directory
- * would keep from being mounted. */
-static void find_mount_points(struct volume_files *v, const struct pod *p, const struct pod_volume *volume)
+/* The mount points of volumes inside this one are inodes of its tmpfs too (HOST_MOUNT_POINTS). */
+static void mount_points_spend(struct volume_files *v, const struct pod *p, const struct pod_volume *volume)
 {
-    struct buf found = {0};
-    for (const struct pod_container *c = p->containers; c < p->containers + p->own_count; c++)
+    for (const struct pod_container *c = p->containers; c < p->containers + p->container_count; c++)
         for (const struct pod_mount *outer = c->mounts; outer < c->mounts + c->mount_count; outer++) {
             const size_t size = strlen(outer->path);
-            if (strcmp(outer->volume, volume->name) != 0 || (outer->sub_path != NULL && *outer->sub_path != '\0'))
+            if (strcmp(outer->volume, volume->name) != 0)
                 continue;
             for (const struct pod_mount *m = c->mounts; m < c->mounts + c->mount_count && spend(v, MOUNT_WORK, 0, NULL) == 0; m++)
-                if (strncmp(m->path, outer->path, size) == 0 && m->path[size] == '/' && (m->sub_path == NULL || v->with_sub_paths) &&
-                    path_spend(v, m->path + size + 1, NULL) == 0)
-                    buf_append(&found, &(const char *){m->path + size + 1}, sizeof(const char *));
+                if (strncmp(m->path, outer->path, size) == 0 && m->path[size] == '/')
+                    (void)path_spend(v, m->path + size + 1, NULL); /* the caller's next `spend` reports it */
         }
-    v->mount_point_count = found.size / sizeof *v->mount_points;
-    v->mount_points = found.size == 0 ? NULL : arena_dup(&v->arena, found.data, found.size);
-    buf_release(&found);
 }
 
 int volume_files_build(struct volume_files *v, const struct pod *p, const struct pod_volume *volume, const struct pod_data *data,
@@ -202,7 +196,7 @@ int volume_files_build(struct volume_files *v, const struct pod *p, const struct
     v->budget = given != NULL ? given : &whole;
     v->mode = volume->is_config_map ? 0777 : 01777; /* a kubelet keeps the one on disk, the others in a tmpfs each */
     v->gid = p->fs_group;
-    find_mount_points(v, p, volume);
+    mount_points_spend(v, p, volume);
     int rv = spend(v, volume->source_count * SOURCE_WORK, 0, reterr);
     v->files = arena_alloc(&v->arena, VOLUME_FILES_MAX * sizeof *v->files);
     for (size_t i = 0; i < volume->source_count && rv == 0; i++) {
@@ -348,11 +342,6 @@ int volume_files_write(const struct volume_files *v, const char *folder, const c
     }
     if (rv == 0) /* also if the files are current: an agent may have died after it switched ..data */
         rv = names_update(v, folder, same ? now.data : name, reterr);
-    for (size_t i = 0; i < v->mount_point_count && rv == 0; i++) {
-        char *path = mem_printf("%s/%s", folder, v->mount_points[i]);
-        (void)host_mkdirs(path, 0755, NULL); /* a file may be there, for a volume that is a file */
-        mem_free(path);
-    }
     buf_release(&now);
     mem_free(data);
     mem_free(name);

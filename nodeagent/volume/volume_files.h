@@ -25,9 +25,6 @@ struct volume_files {
     struct map by_path;        /* → struct volume_file * */
     unsigned mode;             /* of the volume's directory */
     int64_t gid;               /* the pod's fsGroup; -1: none */
-    bool with_sub_paths;       /* set by the caller: those get mount points too, as under a kubelet */
-    const char **mount_points; /* relative: where containers mount other volumes inside this one */
-    size_t mount_point_count;
 };
 
 /* ERR_NOT_FOUND and others with the kubelet's words where a source or a key is missing and not optional. Release also

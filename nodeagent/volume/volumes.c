@@ -209,7 +209,7 @@ static int image_source(const struct volumes *v, const struct pod_volume *volume
 static int files_put(const struct volumes *v, const struct pod_volume *volume, const char *directory,
                      struct err *reterr)
 {
-    struct volume_files files = {.budget = v->budget, .with_sub_paths = v->needs_mount_points};
+    struct volume_files files = {.budget = v->budget};
     int rv = volume_files_build(&files, v->pod, volume, v->fetched, &v->facts, reterr);
     if (rv == 0 && directory != NULL)
         rv = volume_files_write(&files, directory, v->stamp, reterr);

@@ -28,7 +28,6 @@ struct volumes {
     const char *stamp;          /* for `mount`: names this version of the files */
     int sandbox;                /* for `slow`: process ID of the sandbox's shim; 0: none yet */
     bool only_new;              /* `prepare` and `slow` skip the volumes that the sandbox has */
-    bool needs_mount_points;    /* for `mount`: the runtime creates none in a read-only volume; crun does */
     struct arena *arena;        /* memory for the results */
     struct work_budget *budget; /* private */
     struct metrics *metrics;    /* for `mount`; may be NULL */

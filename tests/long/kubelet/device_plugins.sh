@@ -15,6 +15,8 @@ health Healthy Healthy
 put plugin/preferred '{"container": {"ids": ["b"]}}'
 put tools/version 7
 inert=' /opt/inert tmpfs ro,nosuid,noexec'
+# The CRI has no mount options, and only runc 1.1 keeps those of the host.
+! on_containerd || [[ $(runc --version) == 'runc version 1.1.'* ]] || inert=' /opt/inert tmpfs ro,relatime'
 for name in a b; do
     put "plugin/$name" '{"envs": {"DISK": "'$name'", "OWN": "plugin"},
         "mounts": [{"container": "/opt/tools", "host": "'"$work/tools"'", "read_only": true},
@@ -144,19 +146,23 @@ spec
 pod cdi "$(container main "$(wants 1 card), securityContext: {runAsUser: 1000, runAsGroup: 1000}")"
 runs cdi
 expect "the edits" '^disk c example 7 1000 44$' "$(inside cdi/main 'echo $(head -n 1 /dev/card) $VENDOR $(cat /opt/tools/version) $(id -G)')"
+applies_specs() { on_containerd && [[ ! $(get node/node-1 .status.nodeInfo.containerRuntimeVersion) =~ //v?1\. ]]; }
+! applies_specs || inert=' /opt/inert tmpfs ro,nosuid,noexec' # it passes only the spec's options
 expect "a mount keeps the host's options" "$inert" "$(inside cdi/main 'cat /proc/mounts')"
 remove cdi
 # As nvidia-cdi-hook does, the hook finds the root through the bundle, and writes to it.
 hook='cd $(jq -r .bundle) && cd $(jq -r .root.path config.json) && ln -s libcuda.so.1 libcuda.so && echo cache >etc/ld.so.cache'
 spec "hooks: [{hookName: createContainer, path: /bin/sh, args: [sh, -c, '$hook'], env: ['PATH=$PATH']}]"
 pod hooked "$(container main "$(wants 1 card), securityContext: {readOnlyRootFilesystem: true}")"
-if on_containerd; then
+if on_containerd && ! applies_specs; then
     until_output 20 "a hook is refused" 'the CDI hook /bin/sh needs a container runtime with CDI' events hooked
 else
     runs hooked
     expect "what the hook wrote" '^libcuda.so.1 cache$' "$(inside hooked/main 'echo $(readlink /libcuda.so) $(cat /etc/ld.so.cache)')"
     expect "the root" 'Read-only file system' "$(inside hooked/main 'touch /x')"
     remove hooked
+fi
+if ! on_containerd; then
     pod mapped "$(container main "$(wants 1 card), tty: true, securityContext: {readOnlyRootFilesystem: true}")" "hostUsers: false"
     runs mapped
     expect "a hook in a user namespace" '^libcuda.so.1 .*Read-only file system' "$(inside mapped/main 'echo $(readlink /libcuda.so; touch /x 2>&1)')"

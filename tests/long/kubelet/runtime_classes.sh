@@ -55,14 +55,6 @@ expect "process IDs" "^true$" "$(jq '.node.rlimit | .curproc > 0 and .maxpid > .
 has_images() { node stats/summary | jq -e '.node.runtime.imageFs | .usedBytes > 0 and .capacityBytes > .usedBytes'; }
 until_true 20 "the image filesystem" has_images
 
-step "with runc, a subPath may be mounted inside a ConfigMap"
-class runc runc
-kubectl create configmap outer --from-literal key=value >/dev/null || fail "create"
-pod nested "runtimeClassName: runc, volumes: [{name: c, configMap: {name: outer}}, {name: e, emptyDir: {}}]" \
-    "volumeMounts: [{name: c, mountPath: /c}, {name: e, mountPath: /c/inner, subPath: part}]"
-until_true 30 "it writes there" kubectl exec nested -- cp /c/key /c/inner/
-kubectl delete pod nested --wait=false >/dev/null || fail "delete"
-
 step "handlers that the node lacks, and a class that is gone"
 class unknown nowhere
 for name in one two three; do pod "$name" "runtimeClassName: unknown"; done

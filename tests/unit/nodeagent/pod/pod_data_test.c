@@ -236,7 +236,7 @@ static void files_are_swapped(void **state)
     char folder[] = "/tmp/keelson-volume-XXXXXX", path[128];
     assert_non_null(mkdtemp(folder));
     struct volume_file one[] = {{"a", SLICE("1"), 0600, 0}, {"d/b", SLICE("2"), 0644, 0}}, two[] = {{"d/b", SLICE("3"), 0644, 0}};
-    struct volume_files v = {.files = one, .count = 2, .gid = -1, .mount_points = (const char *[]){"inner"}, .mount_point_count = 1};
+    struct volume_files v = {.files = one, .count = 2, .gid = -1};
     struct err err;
     struct buf link = {0}, again = {0}, text = {0};
     (void)snprintf(path, sizeof path, "%s/..data", folder);
@@ -249,6 +249,8 @@ static void files_are_swapped(void **state)
     assert_ok(host_stat(visible, &(struct host_stat){0}));
     assert_ok(host_read_link(path, &again));
     assert_true(slice_equal(buf_slice(&link), buf_slice(&again))); /* the same content: nothing moves */
+    (void)snprintf(path, sizeof path, "%s/inner", folder);
+    assert_ok(host_mkdirs(path, 0755, &err));
     v = (struct volume_files){.files = two, .count = 1, .gid = -1};
     assert_ok(volume_files_write(&v, folder, "t3", &err));
     (void)snprintf(path, sizeof path, "%s/d/b", folder);
