@@ -4,7 +4,7 @@
 # runs. Prints nothing when the sysroot is current. tools/deps.sh calls it.
 #   deps_sysroot.sh ARCHITECTURE PACKAGE...     unpacks them if they are missing
 #   deps_sysroot.sh ARCHITECTURE                prints the directory
-# A suffix, as in arm64-machine, names another sysroot of the architecture.
+# A suffix, as in arm64-machine, names another sysroot of the architecture. SUITE=sid takes all packages from that suite.
 set -euo pipefail
 die() { echo "deps: $*" >&2 && exit 1; }
 [ $# -ge 1 ] || die "usage: tools/deps_sysroot.sh ARCHITECTURE [PACKAGE...]"
@@ -12,7 +12,7 @@ name=$1 architecture=${1%%-*}
 shift
 sysroot=$("$(dirname "$0")/deps_clients.sh" folder)/sysroot-$name
 [ $# -gt 0 ] || { echo "$sysroot" && exit; }
-stamp=$({ echo "$*" && cat /etc/debian_version "$0"; } | sha256sum | cut -d' ' -f1)
+stamp=$({ echo "$*${SUITE:+ $SUITE $(date -u +%F)}" && cat /etc/debian_version "$0"; } | sha256sum | cut -d' ' -f1)
 [ "$(cat "$sysroot/stamp" 2>/dev/null)" != "$stamp" ] || exit 0
 
 mkdir -p "$(dirname "$sysroot")"
@@ -28,6 +28,8 @@ touch "$database/status"
 # shellcheck disable=SC2016 # apt expands the fields
 apt-get indextargets --format '$(ORIGIN)|$(REPO_URI) $(RELEASE)' 'Identifier: Packages' 'Component: main' |
     sed -nE 's,^Debian( Backports)?\|(.*),deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] \2 main,p' | sort -u >"$work/sources.list"
+[ -z "${SUITE:-}" ] ||
+    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $("$(dirname "$0")/debian_mirror.sh") $SUITE main" >"$work/sources.list"
 apt() {
     apt-get -q -y -o "APT::Architecture=$architecture" -o "APT::Architectures=$architecture" -o "Dir::State::Lists=$work/lists" \
         -o "Dir::State::Status=$database/status" -o "Dir::State::Extended_States=$work/extended_states" -o "Dir::Cache=$work" \

@@ -19,22 +19,22 @@ declare -A parts=(
     [kubernetes_suites]="conformance suite"
     [memory_safety]="sanitizers threads fuzz"
     [networking]="network ingress gateway"
-    [platforms]="package image debian arm64 machines hosts"
-    [pods]="node kubelet cgroup2"
+    [platforms]="package image debian arm64 machines debian13 hosts"
+    [pods]="node kubelet cgroup2 runtimes"
     [resource_use]="cost soak"
     [test_suite]="test optimized tooling mutants"
 )
 
 # A release needs a pass of each of these on its version. All other groups belong to the search.
 release_groups=(test optimized sanitizers conformance sim store jepsen api controllers security node kubelet network
-    ingress gateway operations migration package machines image)
+    ingress gateway operations migration package machines debian13 runtimes image)
 
 # These groups ignore TEST_CONFIG.
 declare -A own_config=([test]=release [optimized]=optimized [sanitizers]=cov [availability]=release)
 
 # With any of these variables set, a pass is not recorded.
 shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTANT_MINUTES MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD SHARE ETCD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT
-    ACTIONS ACTIVITIES CUTS MINUTES ROUNDS FAULTS HOLD LAYOUT)
+    E2E_NEWEST ACTIONS ACTIVITIES CUTS MINUTES ROUNDS FAULTS HOLD LAYOUT)
 
 several_processes=KEELSON_APISERVER_PROCESSES=2 # as on a master with four cores
 
@@ -175,7 +175,8 @@ group_node() {
     e2e 30 agent_killed PODS=250
     e2e 15 credential_providers E2E_AGENT=kubelet
     for test in pods pod_settings exec volumes csi pull_secrets credential_providers eviction static_pods metrics image_command \
-        node_directories disk_pressure start_on_full_disk eviction_order single_writer node_upgrade host_ports; do
+        node_directories disk_pressure start_on_full_disk eviction_order single_writer node_upgrade host_ports \
+        runtime_rules; do
         e2e 15 "$test" E2E_RUNTIME=containerd
     done
 }
@@ -190,6 +191,14 @@ group_kubelet() {
     e2e 15 volume_rules E2E_RUNTIME=containerd \
         "STEPS=propagation host_mounts_stay covered_sub_path sub_path_options read_only_disk read_only_mount"
     e2e 15 eviction_order E2E_AGENT=kubelet
+}
+
+group_runtimes() {
+    local test
+    for test in runtime_rules pods pod_settings exec volumes device_plugins; do
+        e2e 15 "$test" E2E_NEWEST=1
+        e2e 15 "$test" E2E_NEWEST=1 E2E_RUNTIME=containerd
+    done
 }
 
 group_network() {
@@ -315,6 +324,12 @@ group_machines() {
     step alone 30 "the listing of IPVS" tests/machines/kernel.sh env TEST_FILTER=ipvs build/san/unit/netproxy_listing_test
     step alone 60 "Services with IPVS" env MEMORY=5G VIRTUAL_TIME=1 tests/machines/kernel.sh \
         env KEELSON_PROXY_MODE=ipvs E2E_PATIENCE=20 bash tests/e2e/network/services.sh
+}
+
+group_debian13() {
+    step alone 60 "restricted pods behind the ingress" tests/machines/debian13.sh restricted
+    step alone 180 "the node's tests" tests/machines/debian13.sh pods pod_settings exec volumes
+    step alone 180 "the ingress's tests" tests/machines/debian13.sh ingress ingress_{router,record,isolation,nginx}
 }
 
 group_hosts() { step alone 180 "three machines follow the manual" tests/machines/separate_machines.sh; }

@@ -6,9 +6,15 @@ need_programs long "${qemu[0]}" ssh
 
 # An emulated machine is too slow for the timeouts of its processes. So all its clocks run at a fraction of the real
 # speed. A clock that counts instructions would not do, because it stays behind those of the idle machines.
-faketime=/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1
-[ -e "$faketime" ] || fail "libfaketime is missing: tools/deps.sh long installs it"
-slowly=(env "LD_PRELOAD=$faketime" "FAKETIME=+0 x${CLOCK_SPEED:-0.2}" FAKETIME_DISABLE_SHM=1)
+# A test with only one machine sets VIRTUAL_TIME=1 to get such a clock.
+if [ -n "${VIRTUAL_TIME:-}" ]; then
+    emulator=("${qemu[@]}" "${emulated[@]}" -icount shift=0)
+else
+    faketime=/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1
+    [ -e "$faketime" ] || fail "libfaketime is missing: tools/deps.sh long installs it"
+    emulator=(env "LD_PRELOAD=$faketime" "FAKETIME=+0 x${CLOCK_SPEED:-0.2}" FAKETIME_DISABLE_SHM=1)
+    emulator+=("${qemu[@]}" "${emulated[@]}")
+fi
 
 ssh-keygen -q -t ed25519 -N '' -f "$work/id_ed25519" || fail ssh-keygen
 cat >"$work/ssh_config" <<END
@@ -48,7 +54,7 @@ new_machine() { # further packages
 
     # These only cost time under emulation.
     rm -r "$root"/var/lib/apt/lists/* "$root/etc/apt/sources.list"
-    find "$root/etc/apparmor.d" -maxdepth 1 -type f -delete # the profiles of other programs
+    find "$root/etc/apparmor.d" -maxdepth 1 -type f ! -name crun ! -name runc -delete # the profiles of other programs
     rm "$root"/usr/lib/systemd/system-generators/*
     in_root systemctl mask timers.target getty.target haproxy e2scrub_reap ldconfig user@.service \
         NetworkManager-dispatcher
@@ -61,12 +67,12 @@ new_machine() { # further packages
 kernel_options="root=/dev/nvme0n1 rw rootwait console=ttyS0 quiet net.ifnames=0 no_timer_check $fast"
 
 power_on() { # further arguments of QEMU
-    local machine=("${slowly[@]}" "${qemu[@]}" "${emulated[@]}")
+    local machine=("${emulator[@]}")
     ! kvm_boots "$work/vmlinuz" || machine=("${qemu[@]}" "${kvm[@]}")
     ! mountpoint -q "$root" || unmount_disk
     echo "  host-$selected boots with ${machine[*]: -4}"
 
-    nsenter --net="/run/netns/$lan" "${machine[@]}" -m 1G -nodefaults -display none -no-reboot \
+    nsenter --net="/run/netns/$lan" "${machine[@]}" -m "${MEMORY:-1G}" -nodefaults -display none -no-reboot \
         -kernel "$work/vmlinuz" -append "$kernel_options" \
         -drive "file=$disk,id=disk,if=none,format=raw,cache=unsafe" -device nvme,drive=disk,serial=1 \
         -netdev "tap,id=lan,ifname=cable$selected,script=no,downscript=no" \

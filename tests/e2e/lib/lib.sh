@@ -3,6 +3,9 @@
 set -uo pipefail
 . tests/support/permissions.bash
 . tests/support/script.bash
+# E2E_NEWEST=1 takes the newest crun, runc and containerd that Debian has. It can also name a directory of others.
+[ "${E2E_NEWEST:-}" != 1 ] || E2E_NEWEST=$(tools/deps_runtimes.sh) || exit
+[ -z "${E2E_NEWEST:-}" ] || PATH=$E2E_NEWEST:$PATH
 # The test starts again in a network namespace without a way out. One that downloads packages sets `online` first.
 [ -n "${KEELSON_ISOLATED:-}${online:-}" ] || exec tests/isolated bash "$0" "$@"
 # A test that covers files of the machine, such as /etc/hosts, sets `own_mounts` first. Its named network namespaces would look broken to others.
