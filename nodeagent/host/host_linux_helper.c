@@ -119,6 +119,9 @@ static int stage_main(int argc, char **argv)
     return rv == ERR_INVALID ? HOST_HELPER_INVALID : 1;
 }
 
+/* verify PATH SHA256: the agent of 1.2.0 runs it for each download, until an upgrade has restarted that agent. */
+static int verify_main(int argc, char **argv) { return argc != 3 ? 2 : !host_blob_matches(argv[1], argv[2]); }
+
 /* --- helpers that exit with the agent --- */
 
 /* A restarted agent repeats unfinished work, so the old helper must not keep running. */
@@ -195,6 +198,7 @@ int host_helper_main(int argc, char **argv)
         {"clean", host_clean_main},
         {"trim-logs", host_trim_logs_main},
         {"unpack", host_unpack_main},
+        {"verify", verify_main},
         {"sync-layers", host_sync_layers_main},
         {"mount", host_mount_main},
         {"forward", host_forward_main},

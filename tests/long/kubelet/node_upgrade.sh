@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # The node's programs of 1.2.0 are replaced by ours while its containers run, and then rolled back. The containers keep
-# running, and each agent serves, restarts and deletes the pods of the other. Each agent also starts pods between the
-# installation and its restart. What 1.2.0 has taken over from releases before 1.0 is simulated, by editing its records.
-# Needs root, and the history for tests/released/build.sh.
+# running, and each agent serves, restarts and deletes the pods of the other. Each agent also pulls images and starts
+# pods between the installation and its restart. What 1.2.0 has taken over from releases before 1.0 is simulated, by
+# editing its records. Needs root, and the history for tests/released/build.sh.
 old=$(tests/released/build.sh) || exit # before the home becomes another
 own_mounts=1
 . tests/e2e/lib/lib.sh
@@ -61,6 +61,27 @@ spec:
     volumeMounts: [{name: host, mountPath: /host}, {name: memory, mountPath: /memory}, {name: conf, mountPath: /conf}]
 YAML
     await_pod "$1"
+}
+
+serve_images() { # repositories
+    local address
+    address=$(grep -oE '172\.30\.[0-9]+' "$KUBECONFIG" | head -n 1).254
+    mkdir -p "$work/registry" "$HOME/.config/containers" && ln -s "$PWD/build/images/blobs" "$work/registry/" &&
+        jq --arg key org.opencontainers.image.ref.name '.manifests |= map(select(.annotations[$key] == "keelson/demo:1")
+            | $ARGS.positional[] as $name | .annotations[$key] = $name + ":1")' --args "$@" \
+            <build/images/index.json >"$work/registry/index.json" || fail "the registry's images"
+
+    python3 tests/support/registry.py "$work/registry" "$address" "$work/registry.port" >"$work/registry.log" 2>&1 &
+    helpers+=("$!")
+    until_true 10 "the registry" test -s "$work/registry.port"
+    registry=$address:$(<"$work/registry.port")
+    printf '[[registry]]\nlocation = "%s"\ninsecure = true\n' "$registry" >"$HOME/.config/containers/registries.conf"
+}
+
+pulls() { # a new repository, so that its layers are downloaded
+    kubectl run "$1" --image "$registry/$1:1" --restart Never --command -- true >/dev/null || fail "pod $1"
+    until_output 30 "$1 is pulled" '^Succeeded' kubectl get pod "$1" -o 'jsonpath={.status.phase} {..waiting.message}'
+    kubectl delete pod "$1" >/dev/null || fail "delete"
 }
 
 inside() { kubectl exec "$1" -- sh -c "$2" 2>&1; }
@@ -168,9 +189,11 @@ kubectl create configmap conf --from-literal=key=old >/dev/null && mkdir "$work/
 backup_agent node-1
 pod_with_volumes theirs node-1
 on_containerd || for name in theirs-served old-sandbox old-container; do pod "$name" empty; done
+on_containerd || serve_images upgrading rolling-back
 
 step "the upgrade"
 install_from "$ours"
+on_containerd || pulls upgrading
 pod_with_volumes before-restart node-1
 keeps_containers_at_restart
 restarts_and_deletes theirs
@@ -187,6 +210,7 @@ fi
 
 step "the rollback"
 install_from "$old"
+on_containerd || pulls rolling-back
 pod_with_volumes without-shim node-1
 keeps_containers_at_restart
 restarts_and_deletes ours
