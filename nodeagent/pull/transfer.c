@@ -185,6 +185,14 @@ static int failure_of(const struct hop *h, CURLcode code, const char *text, stru
     if (h->err.code < 0)
         return err_set(reterr, h->err.code, "%s", h->err.message);
 
+    long of_proxy = 0;
+    (void)curl_easy_getinfo(h->client->handle, CURLINFO_HTTP_CONNECTCODE, &of_proxy);
+    if (of_proxy >= 400)
+        return err_set(reterr, of_proxy < 500 ? ERR_CONNECT : ERR_EOF, "the proxy responded with %ld", of_proxy);
+    if (strchr(text, '@') != NULL && (code == CURLE_COULDNT_RESOLVE_PROXY || code == CURLE_COULDNT_CONNECT))
+        /* libcurl quotes it with its login, and the pod's owner reads the error */
+        return err_set(reterr, ERR_CONNECT, "the proxy's URL is invalid: check its scheme, and encode its login");
+
     switch (code) {
     case CURLE_PEER_FAILED_VERIFICATION:
         return err_set(reterr, ERR_TLS, "%s (put a private CA into /etc/containers/certs.d)", text);

@@ -4,6 +4,7 @@ redirects.py DIRECTORY
 
 DIRECTORY has server.pem, and the two Locations as the files 0 and 1. A request for /v2/a begins again. The file `log`
 gets a letter for each request: h at the first one's origin and o at another, in upper case if it had the word "secret".
+As proxies, they refuse every tunnel with 407.
 """
 
 import http.server
@@ -33,6 +34,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(b"HTTP/1.1 " + head + b"\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
 
     do_POST = do_GET
+
+    def do_CONNECT(self):
+        self.wfile.write(b"HTTP/1.1 407 No\r\nContent-Length: 0\r\n\r\n")
 
 
 tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)

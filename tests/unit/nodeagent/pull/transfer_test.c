@@ -141,6 +141,28 @@ static void a_login_that_needs_tls_follows_no_plain_redirect(void **state)
     assert_string_equal(log.data, "H");
 }
 
+/* ERR_EOF would be retried, and several wrong logins can lock the proxy's account. */
+static void a_proxys_failure_is_named_without_its_login(void **state)
+{
+    static const char *const rows[][2] = {
+        {"http://ann:secret@127.0.0.1:81", "the proxy responded with 407"},
+        {"http://ann:a/secret#@127.0.0.1:81", "the proxy's URL is invalid"},
+        {"htp://ann:secret@127.0.0.1:81", "the proxy's URL is invalid"},
+    };
+    struct fixture *f = *state;
+    assert_ok(setenv("NO_PROXY", "", 1));
+    assert_ok(setenv("no_proxy", "", 1));
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        SCOPED(transfer_release) struct transfer t = {.url = "https://registry.test/v2/a"};
+        struct err why;
+        assert_ok(setenv("https_proxy", rows[i][0], 1));
+
+        assert_int_equal(transfer_run(&f->client, &t, &why), ERR_CONNECT);
+        assert_non_null(strstr(why.message, rows[i][1]));
+        assert_null(strstr(why.message, "secret"));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -148,6 +170,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_malformed_redirect_takes_no_login_along, setup, teardown),
         cmocka_unit_test_setup_teardown(a_token_cannot_add_a_header, setup, teardown),
         cmocka_unit_test_setup_teardown(a_login_that_needs_tls_follows_no_plain_redirect, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_proxys_failure_is_named_without_its_login, setup, teardown),
     };
     if (unshare(CLONE_NEWNET) != 0)
         return skip_all_unpermitted(tests, ARRAY_LEN(tests), "namespaces and mounts");
