@@ -268,7 +268,7 @@ static int token_review(struct api_request *r, struct json *o)
     json_set_bool(r->doc, status, "authenticated", true);
     user_json(r->doc, &u, json_ensure_object(r->doc, status, "user"));
     json_set(r->doc, status, "audiences", authn_common_audiences(r, u.audiences, json_at(o, "spec.audiences")));
-    json_set(r->doc, o, "status", status); /* last: what is set is taken as it is then */
+    json_set(r->doc, o, "status", status);
     return 0;
 }
 
