@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The only host of a cluster is lost with the pod of a webhook that sees all writes outside its own namespace. A restore
-# on another host succeeds, a node joins, and the pod returns. Other writes are refused meanwhile. Needs root.
+# on another host succeeds, and the pod returns. Other writes and a node's join are refused meanwhile. Needs root.
 . tests/e2e/lib/lib.sh
 hosts=3
 . tests/e2e/lib/hosts.bash
@@ -26,15 +26,11 @@ PYTHON
 
 try() { kubectl "$@" --dry-run=server 2>&1 || true; }
 new_node() { try create -f - "${@:2}" <<<"---"$'\n'"{apiVersion: v1, kind: Node, metadata: {name: '$1'}}"; }
-register() { # jq filter
-    jq -n "{apiVersion: \"v1\", kind: \"Node\", metadata: {name: \"new\"}} | $1" |
-        try create -f - --as system:node:new --as-group system:nodes
-}
-request_certificate() { # prefix of its name, flags
+request_certificate() { # flags
     openssl req -new -key "$work/hook.key" -subj /O=system:nodes/CN=system:node:h2 |
-        jq -Rs --arg generateName "$1" '{apiVersion: "certificates.k8s.io/v1", kind: "CertificateSigningRequest",
-            metadata: {$generateName}, spec: {request: @base64, usages: ["digital signature", "client auth"],
-            signerName: "kubernetes.io/kube-apiserver-client-kubelet"}}' | try create -f - "${@:2}"
+        jq -Rs '{apiVersion: "certificates.k8s.io/v1", kind: "CertificateSigningRequest",
+            metadata: {generateName: "keelson-node-"}, spec: {usages: ["digital signature", "client auth"],
+            request: @base64, signerName: "kubernetes.io/kube-apiserver-client-kubelet"}}' | try create -f - "$@"
 }
 put_status() { # jq filter, flags; of h2
     kubectl get node h2 -o json | jq "del(.metadata.resourceVersion) | $1" >"$work/node" || fail "get the Node"
@@ -116,24 +112,19 @@ expect "a user's Node" "$down" "$(new_node new --as ann)"
 expect "a user's status" "$down" "$(put_status . --as ann)"
 expect "a user's Endpoints" "$down" "$(try annotate endpoints kubernetes a=b --as ann)"
 expect "a user's reserved name" "$down" "$(try -n kube-system annotate configmap keelson-reserved-names a=b --as ann)"
-for choice in '.metadata.labels.a = "b"' '.metadata.labels["kubernetes.io/hostname"] = "h2"' \
-    '.spec.podCIDR = "10.244.0.0/24"'; do
-    expect "a registration with $choice" "$down" "$(register "$choice")"
-done
-expect "one with a taint passes" created "$(register '.spec.taints = [{key: "a", effect: "NoSchedule"}]')"
-expect "a user's CSR" "$down" "$(request_certificate keelson-node- --as ann)"
-expect "another CSR of a node" "$down" "$(request_certificate other- "${as_node[@]}")"
+expect "a node's registration" "$down" "$(new_node new --as system:node:new --as-group system:nodes)"
+expect "a node's CSR" "$down" "$(request_certificate "${as_node[@]}")"
 expect "a node's label" "$down" "$(put_status '.metadata.labels.a = "b"' "${as_node[@]}")"
 expect "its annotation" "$down" "$(put_status '.metadata.annotations.a = "b"' "${as_node[@]}")"
 expect "its finalizer" "$down" "$(put_status '.metadata.finalizers = ["example.com/a"]' "${as_node[@]}")"
 expect "its status alone passes" '"kind":"Node"' "$(put_status . "${as_node[@]}")"
-
-step "a node joins with a token from before the loss"
-succeeds 3 "${node[@]/$network.1:/$network.2:}" --host n1
-expect "its Node" ' Ready ' "$(kubectl get node n1)"
+expect "its Lease passes" annotated "$(try -n kube-node-lease annotate lease h2 a=b "${as_node[@]}")"
+join=("${node[@]/$network.1:/$network.2:}" --host n1)
+is_refused "$down" 3 "${join[@]}"
 
 step "the webhook returns, and the supervisor completes the restore"
 touch "$work/go"
 until_output 60 "it decides again" "denied the request" try create configmap denied
 until_output 120 "cluster-info" "server: https://$network.2:6443" \
     kubectl -n kube-public get configmap cluster-info -o yaml
+succeeds 3 "${join[@]}"

@@ -63,9 +63,9 @@ expect "the join" "$refusal .*frozen" "$out"
 remove_both
 until_output 90 "its supervisor reserves its names" '^master.h1 master.h2$' reserved
 
-step "a witness joins, and a node with labels does not"
+step "a witness joins, and a node does not"
 dead_webhook 'configmaps, nodes'
-is_refused dead.example.com 3 "${node[@]}" --host n3 --config "$work/config"
+is_refused dead.example.com 3 "${node[@]}" --host n3
 succeeds 3 "${master[@]/--master/--witness}" --host h3
 expect "its name" '^master.h1 master.h2 master.h3$' "$(reserved)"
 kubectl delete validatingwebhookconfiguration dead >/dev/null || fail "delete the webhook"

@@ -19,8 +19,6 @@
 #define PREVIOUS "%s.previous"
 #define SIGNED_MS 30000
 
-static bool has_condition(const struct json *csr) { return json_size(json_at(csr, "status.conditions")) > 0; }
-
 static bool is_decided(const struct json *csr)
 {
     struct json_iterator i = json_iterate(json_at(csr, "status.conditions"));
@@ -159,13 +157,14 @@ static int submit(struct api *a, const struct cluster *c, const struct request *
     }
     if (rv == 0) {
         char *name = mem_slice_dup(json_string_at(made, "metadata.name")), *path = kube_path(CSRS "/%s", name);
-        rv = api_await(a, path, has_condition, r->timeout_ms, d, &made, reterr);
-        if (rv == 0 && !is_decided(made)) /* a webhook that hangs delays each of the controllers' writes */
-            rv = api_await(a, path, is_decided, r->timeout_ms, d, &made, reterr);
+        rv = api_await(a, path, is_decided, r->timeout_ms, d, &made, reterr);
         if (rv == 0)
             rv = keep(c, r->file, made, ret_since_s, reterr);
         else
-            rv = err_wrap(reterr, rv, "the certificate %s was not signed (see kubectl describe csr %s)", r->file, name);
+            rv = err_wrap(reterr, rv,
+                          "the certificate %s was not signed (see kubectl describe csr %s; keelson status on a master "
+                          "names a webhook that is down)",
+                          r->file, name);
         mem_free(name);
         mem_free(path);
     }
