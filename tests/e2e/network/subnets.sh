@@ -166,6 +166,12 @@ expect "what the router saw of pods" "^0 0\$" "$(on 4 nft list table ip strict |
 step "a saved ruleset from before a policy loads, and lifts neither that policy nor the encryption"
 on 2 nft add table inet own && on 2 nft list ruleset >"$work/all.nft" || fail "save"
 expect "the saved tables" kube-locked-tunnels "$(<"$work/all.nft")"
+doctor_with() { on 1 mount --bind "$1" /etc/nftables.conf && host 1 doctor; }
+unshare --net sh -ec 'iptables-nft -N KEELSON-FORWARD
+    iptables-nft -A KEELSON-FORWARD -m connmark --mark 0x4000/0x4000 -j ACCEPT
+    nft list ruleset' >"$work/former.nft" || fail "save the rule of 1.2.0"
+expect "doctor reports a file of 1.2.0" "nftables.conf has iptables rules" "$(doctor_with "$work/former.nft")"
+refuse "and not today's" nftables.conf "$(doctor_with "$work/all.nft")"
 kubectl create -f - >/dev/null <<'POLICY' || fail "a policy"
 {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "only-alpha"}, "spec": {
   "podSelector": {"matchLabels": {"on": "bravo"}}, "ingress": [{"from": [{"podSelector": {"matchLabels": {"on": "alpha"}}}]}]}}

@@ -12,11 +12,12 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "common/text_file.h"
 #include "common/uv/uv_netfilter.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
-#define DNS_SPARE_PORT 10253 /* netproxy's port where another program has port 53 */
-
+#define DNS_SPARE_PORT 10253               /* netproxy's port where another program has port 53 */
+#define SAVED_RULESET "/etc/nftables.conf" /* what nftables.service loads */
 #define DNS_SLICES "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices?labelSelector=k8s-app%3Dkube-dns"
 
 enum firewall_kind { FIREWALL_IPTABLES, FIREWALL_UFW, FIREWALL_FIREWALLD, FIREWALL_NFTABLES };
@@ -187,6 +188,17 @@ static void check_table(struct doctor *d, struct firewall f, struct slice line, 
     buf_release(&text);
 }
 
+static void check_saved_ruleset(struct doctor *d)
+{
+    struct buf text = {};
+    if (text_file_read(SAVED_RULESET, &text, NULL) == 0 && firewall_has_former_rules(buf_slice(&text)))
+        doctor_report(d, "delete the chains CNI-* and KEELSON-* from that file, and the jumps to them",
+                      "%s has iptables rules that nft does not restore: the host may boot without its firewall, or "
+                      "with tables that iptables cannot read",
+                      SAVED_RULESET);
+    buf_release(&text);
+}
+
 void doctor_firewalls(struct doctor *d)
 {
     const struct ip_range range = plan_range(d->c, RANGE_PODS, d->c->ipv6 ? IP_V6 : IP_V4);
@@ -198,6 +210,7 @@ void doctor_firewalls(struct doctor *d)
     if (!d->c->installed)
         return;
     const bool alone = cluster_has_master(d->c) && members_fetch(d->c, &members, NULL) == 0 && members.count == 1;
+    check_saved_ruleset(d);
     check_iptables(d, f, false, alone);
     check_iptables(d, f, true, alone);
     /* `list tables` parses all sets, and may crash on those of a newer nft. `list chains` may be too long. */

@@ -129,3 +129,17 @@ bool firewall_blocks_forwarding(struct slice listing, const char *pods)
             return false;
     return is_closed(listing, HOOK_FORWARD);
 }
+
+bool firewall_has_former_rules(struct slice ruleset)
+{
+    bool is_forward = false;
+    while (ruleset.size > 0) {
+        const struct slice line = slice_trim(slice_cut(&ruleset, '\n'));
+        if (slice_has_prefix(line, SLICE("chain ")))
+            is_forward = slice_has_prefix(line, SLICE("chain KEELSON-FORWARD "));
+        if (slice_has_prefix(line, SLICE("chain CNI-HOSTPORT-")) ||
+            (is_forward && slice_has_prefix(line, SLICE("ct mark "))))
+            return true;
+    }
+    return false;
+}

@@ -10,4 +10,8 @@
 bool firewall_blocks_port(struct slice listing, const char *pods, const char *protocol, unsigned port, bool from_pods);
 bool firewall_blocks_forwarding(struct slice listing, const char *pods);
 
+/* Whether a file for `nft -f` has iptables rules of release 1.2.0 that nft does not restore: those of CNI's portmap, or
+ * netproxy's rule for the connection mark. */
+bool firewall_has_former_rules(struct slice ruleset);
+
 #endif

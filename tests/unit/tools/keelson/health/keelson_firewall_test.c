@@ -60,8 +60,19 @@ static void listings(void **state)
     }
 }
 
+#define MARK_RULE(chain, of)                                                                                           \
+    "table ip filter {\n\tchain " chain " {\n\t\t" of " mark and 0x4000 == 0x4000 accept\n\t}\n}\n"
+
+static void saved_rulesets(void **state UNUSED)
+{
+    assert_true(firewall_has_former_rules(SLICE(MARK_RULE("KEELSON-FORWARD", "ct"))));
+    assert_false(firewall_has_former_rules(SLICE(MARK_RULE("KEELSON-FORWARD", "meta"))));
+    assert_false(firewall_has_former_rules(SLICE(MARK_RULE("FORWARD", "ct"))));
+    assert_true(firewall_has_former_rules(SLICE("table ip6 nat {\n\tchain CNI-HOSTPORT-DNAT {\n\t}\n}\n")));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(listings)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(listings), cmocka_unit_test(saved_rulesets)};
     return RUN_TESTS(tests);
 }
