@@ -81,8 +81,10 @@ static const struct row {
      .objects = {NODE("n", "", "", UP), POD("p", GOING, USES("n", "c"), "'phase':'Pending'"), CLAIM("c", "", NAMES_V),
                  VOLUME("", FOR("c"))},
      .lacks = "volumeattachments"},
-    {"its init containers may still run if it has an address", &controller_attach_detach, "n",
-     .objects = {ATTACHED, POD("p", GOING, USES("n", "c"), "'phase':'Pending','podIP':'10.1.0.1'"),
+    {"it keeps the volume while an init container runs", &controller_attach_detach, "n",
+     .objects = {ATTACHED,
+                 POD("p", GOING, USES("n", "c"),
+                     "'phase':'Pending','initContainerStatuses':[{'state':{'running':{}}}]"),
                  CLAIM("c", "", NAMES_V), VOLUME("", FOR("c"))},
      .lacks = "volumeattachments"},
 
