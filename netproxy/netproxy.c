@@ -153,11 +153,10 @@ static void choose_node_ports(struct netproxy *n, struct slice key, const struct
     const uint16_t taken = node_balancer_put(&n->node_balancer, key, service);
     if (taken == 0)
         return;
-    char *message = mem_printf("A program on the node %s uses port %u, so that node does not serve it. Stop the program, or choose another port.",
+    SCOPED_TEXT char *message = mem_printf("A program on the node %s uses port %u, so that node does not serve it. Stop the program, or choose another port.",
                                n->node_name, taken);
     log_warn(n->env->log, "a program of the host uses a port of a LoadBalancer Service", "service=%s port=%u", o->key, taken);
     warnings_post(&n->warnings, o, &(struct warning){"v1", "Service", "PortConflict", message});
-    mem_free(message);
 }
 
 static void update_service(struct netproxy *n, struct slice key, const struct changed_service *s)
@@ -351,12 +350,11 @@ static void warn_of_excess(struct netproxy *n, const struct object *service)
     static const struct warning warning = {"v1", "Service", "TooManyAddresses",
                                            "The Service has too many external addresses or source ranges for its number of ports, "
                                            "so only the first ones are served. Split it into several Services."};
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     if (model_service_exceeds(model_adopt_source_ranges(d, object_tree(service, d)))) {
         log_warn(n->env->log, "only the first external addresses of a Service are served", "service=%s", service->key);
         warnings_post(&n->warnings, service, &warning);
     }
-    json_doc_free(d);
 }
 
 static void synced(void *arg)
@@ -439,7 +437,7 @@ static void learn_node(struct netproxy *n)
         node_changed(n, NULL, informer_get(n->nodes, slice_str(n->node_name)));
         return;
     }
-    char *itself = mem_printf("metadata.name=%s", n->node_name);
+    SCOPED_TEXT char *itself = mem_printf("metadata.name=%s", n->node_name);
     n->open++;
     n->node = view_informer_new(n->client, &(struct informer_options){.path = "/api/v1/nodes",
                                                                       .field_selector = itself,
@@ -447,7 +445,6 @@ static void learn_node(struct netproxy *n)
                                                                       .changed = node_changed,
                                                                       .synced = is_awaited ? synced : NULL,
                                                                       .arg = n});
-    mem_free(itself);
 }
 
 static void learn_node_for(struct netproxy *n, const struct object *o, const char *sign)
@@ -810,7 +807,7 @@ static int make_stacks(const char *cluster_cidr, struct stack stacks[IP_FAMILIES
     struct slice rest = slice_str(cluster_cidr);
     int rv = 0;
     do {
-        char *cidr = mem_slice_dup(slice_trim(slice_cut(&rest, ',')));
+        SCOPED_TEXT char *cidr = mem_slice_dup(slice_trim(slice_cut(&rest, ',')));
         struct backend *b = NULL;
         rv = backend_new(cidr, &b, reterr);
         if (rv == 0 && made[backend_family(b)].backend != NULL) {
@@ -819,7 +816,6 @@ static int make_stacks(const char *cluster_cidr, struct stack stacks[IP_FAMILIES
         } else if (rv == 0) {
             made[backend_family(b)] = (struct stack){.family = backend_family(b), .backend = b};
         }
-        mem_free(cidr);
     } while (rv == 0 && rest.data != NULL);
     if (rv != 0) {
         backend_free(made[IP_V4].backend);
@@ -849,12 +845,10 @@ static char *cidr_of(const char *cluster_cidr, enum ip_family family)
 /* What pods of IPv6 alone cannot have. */
 static int check_families(const struct netproxy_options *o, struct err *reterr)
 {
-    char *four = cidr_of(o->cluster_cidr, IP_V4), *six = cidr_of(o->cluster_cidr, IP_V6);
+    SCOPED_TEXT char *four = cidr_of(o->cluster_cidr, IP_V4), *six = cidr_of(o->cluster_cidr, IP_V6);
     const bool has[IP_FAMILIES] = {[IP_V4] = four != NULL, [IP_V6] = six != NULL};
     struct ip address;
     int rv = 0;
-    mem_free(four);
-    mem_free(six);
     if (o->dns_address[0] != '\0' && !ip_read(slice_str(o->dns_address), &address))
         rv = err_set(reterr, ERR_BAD_REQUEST, "--dns-address '%s' is not an IP address", o->dns_address);
     else if (o->dns_address[0] != '\0' && !has[ip_family(&address)])
@@ -1003,7 +997,7 @@ bool netproxy_ready(const struct netproxy *n)
 
 void netproxy_ask(struct netproxy *n, struct http_exchange *x, const struct policy_gate_key *signer)
 {
-    struct buf reason = {0};
+    SCOPED(buf_release) struct buf reason = {0};
     if (n->enforcer != NULL) {
         enforcer_ask(n->enforcer, x, signer);
     } else if (!has_part(n, PART_NETWORK_POLICY) && !n->is_provisional) {
@@ -1012,7 +1006,6 @@ void netproxy_ask(struct netproxy *n, struct http_exchange *x, const struct poli
         netproxy_waits(n, &reason);
         http_respond(x, 503, NULL, 0, buf_slice(&reason), NULL);
     }
-    buf_release(&reason);
 }
 
 bool netproxy_has_rules(const struct netproxy *n) { return n->applied; }

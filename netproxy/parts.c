@@ -18,7 +18,7 @@ struct parts {
 
 static void read_settings(struct parts *p, const struct object *map)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *data = json_get(object_tree(map, d), "data");
     p->was_seen = true;
     p->covers_node = !slice_is(json_string(json_get(data, NETWORK_PARTS_COVER_NODE)), "false");
@@ -26,7 +26,6 @@ static void read_settings(struct parts *p, const struct object *map)
         (slice_is(json_string(json_get(data, NETWORK_PARTS_NO_DNS)), "true") ? PART_DNS : 0) |
         (slice_is(json_string(json_get(data, NETWORK_PARTS_NO_SERVICE_PROXY)), "true") ? PART_SERVICE_PROXY : 0) |
         (slice_is(json_string(json_get(data, NETWORK_PARTS_NO_NETWORK_POLICY)), "true") ? PART_NETWORK_POLICY : 0);
-    json_doc_free(d);
 }
 
 bool parts_cover_node(const struct parts *p, bool fallback) { return p->was_seen ? p->covers_node : fallback; }

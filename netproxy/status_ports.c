@@ -46,16 +46,15 @@ static void serve_health(void *core, struct http_exchange *x)
     const char *eligibility = is_leaving ? "\"nodeEligible\":false," : "\"nodeEligible\":true,";
     time_format(netproxy_updated_ms(s->options.proxy) * 1000, 3, updated);
     time_format(clock_wall_ms(clock) * 1000, 3, now);
-    char *body = mem_printf("{\"lastUpdated\":\"%s\",\"currentTime\":\"%s\",%s\"healthy\":%s}", updated, now,
-                            asks_for_node ? eligibility : "", healthy ? "true" : "false");
+    SCOPED_TEXT char *body = mem_printf("{\"lastUpdated\":\"%s\",\"currentTime\":\"%s\",%s\"healthy\":%s}", updated,
+                                        now, asks_for_node ? eligibility : "", healthy ? "true" : "false");
     respond(x, healthy && !is_leaving ? 200 : 503, "application/json", slice_str(body));
-    mem_free(body);
 }
 
 static void serve_metrics(void *core, struct http_exchange *x)
 {
     const struct status_ports *s = core;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (slice_is(x->request.path, "/proxyMode")) {
         respond(x, 200, "text/plain", slice_str(s->options.mode));
     } else if (slice_is(x->request.path, "/metrics")) {
@@ -65,7 +64,6 @@ static void serve_metrics(void *core, struct http_exchange *x)
     } else {
         serve_health(core, x);
     }
-    buf_release(&text);
 }
 
 static int listen_on_all(struct status_ports *s, enum log_level level, struct err *reterr)

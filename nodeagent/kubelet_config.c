@@ -188,11 +188,9 @@ static int setting_take(struct reader *r, const struct setting *s, const struct 
 
 static bool is_done_anyway(const struct flag_row *row, const struct json *v)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const bool is_simple = json_type(v) == JSON_ARRAY ? elements_append(LIST, v, &text) : scalar_append(v, "", &text);
-    const bool is = is_simple && flag_row_lists(row, buf_slice(&text));
-    buf_release(&text);
-    return is;
+    return is_simple && flag_row_lists(row, buf_slice(&text));
 }
 
 /* For a setting that has no flag here. */
@@ -233,7 +231,7 @@ static int value_take(struct reader *r, const char *path, const struct json *v, 
 
 static int config_parse(struct reader *r, struct slice text, struct err *reterr)
 {
-    struct buf json = {0}, repeated = {0};
+    SCOPED(buf_release) struct buf json = {0}, repeated = {0};
     struct json *config = NULL;
     int rv = yaml_to_json(text, &json, reterr);
     if (rv == 0)
@@ -244,8 +242,6 @@ static int config_parse(struct reader *r, struct slice text, struct err *reterr)
     if (rv == 0 && json_duplicate(config, &repeated))
         rv = err_set(reterr, ERR_BAD_REQUEST, "%s is set twice", repeated.data);
     r->config = config;
-    buf_release(&json);
-    buf_release(&repeated);
     return rv;
 }
 
@@ -273,10 +269,9 @@ static struct json *element_of(struct json_doc *d, enum form form, struct slice 
         return json_new_string(d, text);
     struct json *element = json_new_object(d);
     if (form == PERIODS) {
-        char *period = mem_slice_dup(slice_from(text, slice_find(text, '=') + 1));
+        SCOPED_TEXT char *period = mem_slice_dup(slice_from(text, slice_find(text, '=') + 1));
         json_set_int(d, element, "priority", strtoll(text.data, NULL, 10));
         json_set_int(d, element, "shutdownGracePeriodSeconds", duration_parse_s(period, INT32_MAX));
-        mem_free(period);
         return element;
     }
     struct slice value = slice_cut(&text, ':');
@@ -325,15 +320,13 @@ static struct json *value_of(struct json_doc *d, enum form form, const struct fl
     }
     ASSERT(f->type == FLAG_MS);
     const unsigned ms = *(const unsigned *)f->target;
-    char *text = ms % 1000 == 0 ? mem_printf("%us", ms / 1000) : mem_printf("%ums", ms);
-    struct json *value = json_new_str(d, text);
-    mem_free(text);
-    return value;
+    SCOPED_TEXT char *text = ms % 1000 == 0 ? mem_printf("%us", ms / 1000) : mem_printf("%ums", ms);
+    return json_new_str(d, text);
 }
 
 void kubelet_config_print(const struct flag *flags, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = json_new_object(d), *config = json_ensure_object(d, all, "kubeletconfig");
     json_set_str(d, config, "apiVersion", API_VERSION);
     json_set_str(d, config, "kind", KIND);
@@ -352,5 +345,4 @@ void kubelet_config_print(const struct flag *flags, struct buf *out)
         mem_free(path);
     }
     json_print(all, out);
-    json_doc_free(d);
 }

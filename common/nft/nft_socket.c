@@ -49,7 +49,7 @@ static int read_message(const struct nlmsghdr *m, void *arg)
  * it is read, so that none is taken for the next response. ENOBUFS precedes the errors that did fit. */
 static int receive(struct nft_socket *s, struct reader reader)
 {
-    char *bytes = mem_alloc(RESPONSE_BYTES);
+    SCOPED_TEXT char *bytes = mem_alloc(RESPONSE_BYTES);
     int first = 0;
     for (bool more = true; more;) {
         const ssize_t size = mnl_socket_recvfrom(s->mnl, bytes, RESPONSE_BYTES);
@@ -59,7 +59,6 @@ static int receive(struct nft_socket *s, struct reader reader)
         if ((first == 0 || first == ENOBUFS) && (size >= 0 || error != EAGAIN))
             first = error;
     }
-    mem_free(bytes);
     return first;
 }
 

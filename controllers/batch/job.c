@@ -26,9 +26,8 @@ static const struct object *job_of(const struct view *v, const struct object *po
     const struct object_owner *owner = object_controller(pod);
     if (owner == NULL)
         return NULL;
-    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(pod->namespace), SLICE_ARGS(owner->name));
+    SCOPED_TEXT char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(pod->namespace), SLICE_ARGS(owner->name));
     const struct object *job = view_get(v, "jobs.batch", slice_str(key));
-    mem_free(key);
     return job != NULL && slice_is(owner->uid, job->uid) ? job : NULL;
 }
 
@@ -37,9 +36,8 @@ static void add_orphan(void *adder, struct object *pod)
     const struct controller_adder *a = adder;
     if (!job_pod_is_tracked(pod))
         return;
-    char *key = mem_printf(ORPHAN "%s", pod->key);
+    SCOPED_TEXT char *key = mem_printf(ORPHAN "%s", pod->key);
     a->add(a->arg, slice_str(key));
-    mem_free(key);
 }
 
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)

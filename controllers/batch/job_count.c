@@ -95,13 +95,12 @@ static bool count_failure(struct job *j, const struct job_pod *p, const struct j
 
 static void set_indexes(struct job *j, const char *name, const struct index_set *s, bool even_if_empty)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     index_set_print(s, &text);
     if (text.size > 0 || even_if_empty)
         json_set_string(j->plan->doc, j->status, name, text.size > 0 ? buf_slice(&text) : SLICE(""));
     else
         json_remove(j->status, name);
-    buf_release(&text);
 }
 
 void job_count(struct job *j)

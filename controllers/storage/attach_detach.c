@@ -50,9 +50,8 @@ static void add_disk(const struct controller_adder *a, const struct object *volu
     if (disk == NULL)
         return;
 
-    char *key = mem_printf(DISK_KEY "%s", disk);
+    SCOPED_TEXT char *key = mem_printf(DISK_KEY "%s", disk);
     a->add(a->arg, slice_str(key));
-    mem_free(key);
     mem_free(disk);
 }
 
@@ -79,11 +78,11 @@ static void add_volumes_of_pod(void *arg, struct object *pod)
 {
     struct adding *a = arg;
     for (size_t i = 0; i < pod->claim_count; i++) {
-        char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(pod->claims[i].namespace), SLICE_ARGS(pod->claims[i].name));
+        SCOPED_TEXT char *key =
+            mem_printf("%.*s/%.*s", SLICE_ARGS(pod->claims[i].namespace), SLICE_ARGS(pod->claims[i].name));
         struct object *claim = view_get(a->view, CLAIMS, slice_str(key));
         if (claim != NULL)
             add_volume_of_claim(a, claim);
-        mem_free(key);
     }
     view_owned(a->view, CLAIMS, slice_str(pod->uid), add_volume_of_claim, a);
 }
@@ -148,10 +147,9 @@ static struct object *claim_of(const struct view *v, const struct object *volume
 {
     if (volume->claim_count == 0)
         return NULL;
-    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(volume->claims[0].namespace), SLICE_ARGS(volume->claims[0].name));
-    struct object *claim = view_get(v, CLAIMS, slice_str(key));
-    mem_free(key);
-    return claim;
+    SCOPED_TEXT char *key =
+        mem_printf("%.*s/%.*s", SLICE_ARGS(volume->claims[0].namespace), SLICE_ARGS(volume->claims[0].name));
+    return view_get(v, CLAIMS, slice_str(key));
 }
 
 static void volume_keys(const struct view *v, struct object *volume, controller_add_fn *add, void *arg)

@@ -186,11 +186,10 @@ static void bind(struct binding *b, const struct object *o)
 static void choose_default(void *arg, struct object *o)
 {
     const struct object **best = arg;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *class = object_tree(o, d);
     bool is_default = slice_is(volume_annotation(class, "storageclass.kubernetes.io/is-default-class"), "true") ||
                       slice_is(volume_annotation(class, "storageclass.beta.kubernetes.io/is-default-class"), "true");
-    json_doc_free(d);
     if (is_default && (*best == NULL || o->created_us > (*best)->created_us ||
                        (o->created_us == (*best)->created_us && slice_compare(o->name, (*best)->name) < 0)))
         *best = o;

@@ -41,11 +41,10 @@ void claim_each_user(const struct view *v, const struct object *claim, cache_eac
     view_claiming(v, "pods", claim->namespace, claim->name, each, arg);
     if (owner == NULL || !slice_is(owner->kind, "Pod"))
         return;
-    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(claim->namespace), SLICE_ARGS(owner->name));
+    SCOPED_TEXT char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(claim->namespace), SLICE_ARGS(owner->name));
     struct object *pod = view_get(v, "pods", slice_str(key));
     if (pod != NULL && claim_is_ephemeral_of(claim, pod))
         each(arg, pod);
-    mem_free(key);
 }
 
 struct json *volume_finalizers_without(struct json_doc *d, const struct json *object, const char *name)
@@ -151,12 +150,11 @@ struct choice {
 static void try_kept(void *arg, struct object *o)
 {
     struct choice *c = arg;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *volume = object_tree(o, d);
     if (c->best == NULL && !o->deleting && volume_is_for(volume, c->claim) && is_large_enough(volume, c->claim) &&
         is_block(volume) == is_block(c->claim) && has_modes(volume, c->claim) && has_attributes(volume, c->claim))
         c->best = o;
-    json_doc_free(d);
 }
 
 /* Each claim prefers a different one of equally good volumes, so that simultaneous claims do not compete for the
@@ -181,7 +179,7 @@ static void try_free(void *arg, struct object *o)
     struct choice *c = arg;
     if (o->claim_count > 0 || o->deleting || !object_matches(o, &c->selector))
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *volume = object_tree(o, d);
     struct quantity size = quantity_at(volume, "spec.capacity.storage");
     size_t modes = json_size(json_at(volume, "spec.accessModes"));
@@ -193,7 +191,6 @@ static void try_free(void *arg, struct object *o)
         c->modes = modes;
         c->order = order;
     }
-    json_doc_free(d);
 }
 
 struct object *volume_for_claim(const struct view *v, const struct json *claim, bool free)
@@ -211,8 +208,8 @@ struct object *volume_for_claim(const struct view *v, const struct json *claim, 
 void volume_add_claim_keys(const struct object *o, controller_add_fn *add, void *arg)
 {
     for (size_t i = 0; i < o->claim_count; i++) {
-        char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(o->claims[i].namespace), SLICE_ARGS(o->claims[i].name));
+        SCOPED_TEXT char *key =
+            mem_printf("%.*s/%.*s", SLICE_ARGS(o->claims[i].namespace), SLICE_ARGS(o->claims[i].name));
         add(arg, slice_str(key));
-        mem_free(key);
     }
 }

@@ -34,23 +34,21 @@ struct child {
 
 static void say(struct child *c, const char *word, const char *text)
 {
-    struct buf line = {0};
+    SCOPED(buf_release) struct buf line = {0};
     buf_printf(&line, "%s %s\n", word, text);
     for (size_t i = 0; i + 1 < line.size; i++)
         if (line.data[i] == '\n')
             line.data[i] = '\t';
     uv_fd_write(c->output, buf_slice(&line));
-    buf_release(&line);
 }
 
 static void report(struct timer *t)
 {
     struct child *c = container_of(t, struct child, report);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     dns_metrics(c->dns, &text);
     if (uv_fd_pending(c->output) < OUTPUT_BYTES_MAX)
         say(c, "metrics", text.data);
-    buf_release(&text);
     loop_timer_start(&c->env->loop, t, DNS_CHILD_METRICS_MS);
 }
 

@@ -83,7 +83,7 @@ static int read_stubs(const struct json *stubs, const char *domain, const char *
 int dns_config_parse(const struct json *data, const char *domain, const char *own, struct dns_forwarding *ret,
                      struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     int rv = 0;
     *ret = (struct dns_forwarding){.upstreams.count = 0};
     for (struct json_iterator i = json_iterate(data); rv == 0 && json_next(&i);) {
@@ -103,7 +103,6 @@ int dns_config_parse(const struct json *data, const char *domain, const char *ow
     }
     if (rv != 0)
         dns_forwarding_release(ret);
-    json_doc_free(d);
     return rv;
 }
 
@@ -127,10 +126,9 @@ static void keep_printable(char *text)
 static void report(struct dns_config *c, const struct object *o, const char *consequence, struct err *why)
 {
     keep_printable(why->message);
-    char *message = mem_printf("%s: %s", consequence, why->message);
+    SCOPED_TEXT char *message = mem_printf("%s: %s", consequence, why->message);
     log_error(c->env->log, "the ConfigMap kube-system/" NAME " is invalid", "reason=\"%s\"", message);
     warnings_post(&c->warnings, o, &(struct warning){"v1", "ConfigMap", "InvalidDNSConfig", message});
-    mem_free(message);
 }
 
 static void check_records(struct dns_config *c, const struct object *o, const struct json *data)
@@ -146,7 +144,7 @@ static void check_records(struct dns_config *c, const struct object *o, const st
 static void apply(struct dns_config *c)
 {
     const struct object *o = informer_get(c->informer, SLICE("kube-system/" NAME));
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *map = o == NULL ? NULL : object_tree(o, d);
     struct dns_forwarding forwarding;
     struct err why;
@@ -163,7 +161,6 @@ static void apply(struct dns_config *c)
     } else {
         report(c, o, "The cluster DNS keeps its last valid configuration", &why);
     }
-    json_doc_free(d);
 }
 
 static void changed(void *arg, struct object *old, struct object *new)

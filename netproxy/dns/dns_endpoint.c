@@ -37,7 +37,7 @@ bool dns_endpoint_find(const struct json *const *slices, size_t count, const cha
 
 static void count_addresses(struct dns_endpoint *e, const struct object *node, bool up)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json_iterator i = json_iterate(json_at(object_tree(node, d), "status.addresses"));
     while (i.position < NODE_ADDRESSES_MAX && json_next(&i)) {
         struct ip address;
@@ -49,7 +49,6 @@ static void count_addresses(struct dns_endpoint *e, const struct object *node, b
         if (e->changed != NULL && map_counted(&e->addresses, slice_str(text)) == (up ? 1 : 0))
             e->changed(e->arg, slice_str(text), up);
     }
-    json_doc_free(d);
 }
 
 /* The new version first, so that an address that stays is not reported. */

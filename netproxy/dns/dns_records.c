@@ -63,10 +63,8 @@ static void append(struct dns_records *r, struct map *lists, struct slice key, e
 
 static bool is_new(struct parser *p, const char *name, const char *data)
 {
-    char *pair = mem_printf("%s %s", name, data);
-    const bool is = map_put(&p->pairs, slice_str(pair), p) == NULL;
-    mem_free(pair);
-    return is;
+    SCOPED_TEXT char *pair = mem_printf("%s %s", name, data);
+    return map_put(&p->pairs, slice_str(pair), p) == NULL;
 }
 
 static int check_capacity(const struct parser *p, size_t more, struct err *reterr)

@@ -6,10 +6,9 @@
 
 static int servers_read(const char *path, struct dns_servers *ret, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const int rv = text_file_read(path, &text, reterr);
     ret->count = dns_upstreams_read(buf_slice(&text), ret->addresses);
-    buf_release(&text);
     return rv;
 }
 

@@ -193,7 +193,7 @@ static bool is_confirmed(void *arg, struct slice line, struct slice response)
  * servers go after those. */
 static bool update(struct ingress *n, struct pass *p)
 {
-    struct buf commands = {0}, others = {0};
+    SCOPED(buf_release) struct buf commands = {0}, others = {0};
     bool is_possible =
         certificate_lists_change(&n->lists, engine_files(n->engine), &p->files, n->config.directory, &commands) &&
         servers_enable(&n->servers, &p->model.backends, &others);
@@ -213,8 +213,6 @@ static bool update(struct ingress *n, struct pass *p)
         route_map_move(&p->model.table, &n->table);
         engine_update(n->engine, buf_slice(&commands), &p->files, has_certificates);
     }
-    buf_release(&commands);
-    buf_release(&others);
     return is_possible;
 }
 
@@ -585,10 +583,9 @@ static void service_changed(void *arg, struct object *old, struct object *new)
 
 static void slice_changed(void *arg, struct object *old, struct object *new)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     touch(arg, pass_service_of(old, &text));
     touch(arg, pass_service_of(new, &text));
-    buf_release(&text);
 }
 
 static void secret_put(struct ingress *n, struct slice key, const struct json *secret)
@@ -601,10 +598,9 @@ static void secret_put(struct ingress *n, struct slice key, const struct json *s
 
 static void secret_changed(void *arg, struct object *old, struct object *new)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     (void)old; /* the cache keeps no Secrets */
     secret_put(arg, slice_str(new->key), object_tree(new, d));
-    json_doc_free(d);
 }
 
 static void secret_gone(void *arg, struct slice key) { secret_put(arg, key, NULL); }
@@ -617,7 +613,7 @@ static bool keeps_none(const struct object *secret)
 
 static void learn_addresses(struct ingress *n)
 {
-    struct buf addresses = {0};
+    SCOPED(buf_release) struct buf addresses = {0};
     nodes_addresses(informer_objects(n->caches[WATCHED_NODES]), n->node_name, &addresses, &n->rank);
     buf_reset(&n->endpoints);
     nodes_endpoints(informer_objects(n->caches[WATCHED_NODES]), &n->endpoints);
@@ -625,7 +621,6 @@ static void learn_addresses(struct ingress *n)
         buf_reset(&n->addresses);
         buf_append_slice(&n->addresses, buf_slice(&addresses));
     }
-    buf_release(&addresses);
 }
 
 /* Ignores the frequent status updates of Nodes that change nothing relevant. */
@@ -700,16 +695,14 @@ static int read_own_certificate(const char *certificate, const char *key, struct
  * successor's internal sockets. */
 static int own_certificate(struct ingress *n, struct err *reterr)
 {
-    char *certificate = mem_printf("%s/own.crt", n->config.directory),
-         *key = mem_printf("%s/own.key", n->config.directory);
+    SCOPED_TEXT char *certificate = mem_printf("%s/own.crt", n->config.directory),
+                     *key = mem_printf("%s/own.key", n->config.directory);
     int rv = read_own_certificate(certificate, key, &n->own_certificate, reterr);
     if (rv != 0 && (rv = pki_make_ca("keelson ingress", clock_wall_ms(&n->env->clock) / 1000, 3650, certificate, key,
                                      reterr)) == 0)
         rv = read_own_certificate(certificate, key, &n->own_certificate, reterr);
     tls_sha256_text(buf_slice(&n->own_certificate), n->secret);
     n->config.secret = n->secret;
-    mem_free(certificate);
-    mem_free(key);
     return rv;
 }
 

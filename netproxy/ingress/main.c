@@ -92,7 +92,7 @@ static int open_state(struct kube_process *p, const char *directory, struct disk
 static int start(void *component, struct kube_process *p, struct err *reterr)
 {
     struct process *me = component;
-    char *proxies = NULL, *proxy_protocol = NULL;
+    SCOPED_TEXT char *proxies = NULL, *proxy_protocol = NULL;
     struct disk durable = {0};
     char launcher[PATH_MAX];
     int rv = check(me, reterr);
@@ -135,8 +135,6 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
         };
         rv = ingress_new(p->env, &o, &me->ingress, reterr);
     }
-    mem_free(proxies);
-    mem_free(proxy_protocol);
     return rv;
 }
 

@@ -71,7 +71,7 @@ struct slice pass_service_of(const struct object *slice, struct buf *out)
 
 static void index_slices(struct pass *p)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&p->snapshot.objects[INPUT_SLICES], &at)) != NULL;) {
         const struct slice key = pass_service_of(e->value, &text);
@@ -85,7 +85,6 @@ static void index_slices(struct pass *p)
         s->slices = model_grown(s->slices, s->count, sizeof(struct object *));
         s->slices[s->count++] = e->value;
     }
-    buf_release(&text);
 }
 
 /* --- the pass --- */
@@ -154,7 +153,7 @@ static void settle_hosts(struct pass *p, const struct model_input *in, const str
 
 static void make_files(struct pass *p)
 {
-    struct buf name = {0};
+    SCOPED(buf_release) struct buf name = {0};
     config_main(&p->model, &p->gateways, p->config, NULL, &p->frame);
     config_files(&p->model, &p->gateways, &p->files);
     for (size_t i = 0; i < p->model.certificate_count; i++) {
@@ -164,7 +163,6 @@ static void make_files(struct pass *p)
         buf_append_slice(files_add(&p->files, buf_slice(&name)), certificates_pem(&p->snapshot.certificates, secret));
     }
     buf_append_slice(files_add(&p->files, SLICE(CONFIG_DEFAULT_CERTIFICATE)), p->default_certificate);
-    buf_release(&name);
 }
 
 static void sliced_free(struct sliced *s)

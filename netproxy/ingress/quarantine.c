@@ -29,20 +29,19 @@ static void refusal_free(struct refusal *r)
 
 static void append_secret(const struct object *o, struct slice name, const struct certificates *c, struct buf *out)
 {
-    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(o->namespace), SLICE_ARGS(name));
+    SCOPED_TEXT char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(o->namespace), SLICE_ARGS(name));
     buf_append_be64(out, hash_bytes(certificates_pem(c, slice_str(key))));
-    mem_free(key);
 }
 
 /* Covers the spec, the annotations and the certificates that it names. It ignores the status, which this controller writes. */
 static uint64_t fingerprint(const struct object *o, const struct certificates *c)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *tree = object_tree(o, d), *spec = json_get(tree, "spec"),
                       *annotations = json_at(tree, "metadata.annotations");
     struct json_iterator tls = json_iterate(json_get(spec, "tls")),
                          listener = json_iterate(json_get(spec, "listeners"));
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_append_str(&text, o->uid);
     if (spec != NULL)
         json_print(spec, &text);
@@ -53,10 +52,7 @@ static uint64_t fingerprint(const struct object *o, const struct certificates *c
     while (json_next(&listener))
         for (struct json_iterator i = json_iterate(json_at(listener.value, "tls.certificateRefs")); json_next(&i);)
             append_secret(o, json_string_at(i.value, "name"), c, &text);
-    const uint64_t hash = hash_bytes(buf_slice(&text));
-    buf_release(&text);
-    json_doc_free(d);
-    return hash;
+    return hash_bytes(buf_slice(&text));
 }
 
 static void release_changed(struct quarantine *q, const struct input *in)
@@ -116,10 +112,8 @@ static bool is_canary(const struct object *ingress)
     if (memmem(ingress->json->data, ingress->json->size, key_end, sizeof key_end - 1) == NULL)
         return false;
 
-    struct json_doc *d = json_doc_new();
-    const bool is = nginx_is_true(json_string(json_get(nginx_values(d, object_tree(ingress, d)), "canary")));
-    json_doc_free(d);
-    return is;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    return nginx_is_true(json_string(json_get(nginx_values(d, object_tree(ingress, d)), "canary")));
 }
 
 /* The last object of a refused prefix is blamed. A route adds nothing without its Gateway, so Gateways come first.

@@ -186,11 +186,10 @@ static void forget_pods(struct timer *t)
     ports_release(&g->ports);
     g->needs_scan = true;
     for (struct side *s = g->sides; s < g->sides + g->count; s++) {
-        char *node_name = mem_strdup(s->index.node_name);
+        SCOPED_TEXT char *node_name = mem_strdup(s->index.node_name);
         ASSERT(!s->begun && s->index.policies.size == 0);
         policy_index_release(&s->index);
         policy_index_init(&s->index, s->nft.batch.family, node_name, &policy_nft_table, &s->nft);
-        mem_free(node_name);
     }
 }
 
@@ -234,11 +233,10 @@ static void read_policy(struct enforcer *g, struct slice key)
         g->unread++;
         log_error(g->env->log, "cannot parse a NetworkPolicy; it allows no traffic", "policy=%.*s reason=\"%s\"",
                   SLICE_ARGS(key), why.message);
-        char *message =
+        SCOPED_TEXT char *message =
             mem_printf("The policy cannot be parsed, so it isolates its pods and allows no traffic: %s", why.message);
         warnings_post(&g->warnings, policy,
                       &(struct warning){"networking.k8s.io/v1", "NetworkPolicy", "InvalidNetworkPolicy", message});
-        mem_free(message);
     }
 }
 
@@ -280,7 +278,7 @@ static void add_dns_pod(struct side *s)
 {
     static const unsigned ports[] = {53, DNS_ENDPOINT_PORT};
     char address[IP_TEXT_MAX];
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct object *pod;
     ip_print(&s->nft.node.dns, address);
     buf_printf(&text,
@@ -299,7 +297,6 @@ static void add_dns_pod(struct side *s)
     ASSERT(rv == 0);
     policy_index_pod(&s->index, pod);
     object_unref(pod);
-    buf_release(&text);
 }
 
 static bool begin(struct enforcer *g, struct side *s)

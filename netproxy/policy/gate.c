@@ -101,9 +101,9 @@ static void on_listed(struct kube_call *call, int status, struct slice body, con
 static void list(struct question *q, enum stage stage)
 {
     const char *namespace = q->pod.namespace;
-    char *path = stage == STAGE_POLICIES
-                     ? kube_path("/apis/networking.k8s.io/v1/namespaces/%s/networkpolicies", namespace)
-                     : kube_path("/api/v1/namespaces?fieldSelector=metadata.name%%3D%s", namespace);
+    SCOPED_TEXT char *path = stage == STAGE_POLICIES
+                                 ? kube_path("/apis/networking.k8s.io/v1/namespaces/%s/networkpolicies", namespace)
+                                 : kube_path("/api/v1/namespaces?fieldSelector=metadata.name%%3D%s", namespace);
     q->stage = stage;
     q->is_listing = true;
     MAP_RELEASE_WITH(&q->objects, object_unref);
@@ -112,7 +112,6 @@ static void list(struct question *q, enum stage stage)
 
     q->call = (struct kube_call){.done = on_listed, .data = q, .accept = NETPROXY_VIEW_ACCEPT};
     kube_get(q->gate->client, &q->call, path);
-    mem_free(path);
 }
 
 static bool has_address(const struct question *q)
@@ -167,7 +166,7 @@ static int read_list(struct question *q, struct slice body, struct err *reterr)
 {
     static const char *const paths[] = {"items", "metadata.resourceVersion"};
     struct slice item, v[ARRAY_LEN(paths)];
-    struct buf scratch = {0};
+    SCOPED(buf_release) struct buf scratch = {0};
     int rv = json_pick(body, paths, ARRAY_LEN(paths), v, reterr);
     if (rv == 0 && (v[0].size == 0 || v[1].size < 2))
         rv = err_set(reterr, ERR_BAD_REQUEST, "the response is no list");
@@ -181,7 +180,6 @@ static int read_list(struct question *q, struct slice body, struct err *reterr)
         if (rv == 0)
             object_unref(map_put(&q->objects, slice_str(o->key), o));
     }
-    buf_release(&scratch);
     return rv;
 }
 
@@ -220,11 +218,10 @@ static void on_deadline(struct timer *t)
 
 static struct slice parameter(const struct http_exchange *x, const char *name, struct arena *arena)
 {
-    struct buf scratch = {0};
+    SCOPED(buf_release) struct buf scratch = {0};
     struct slice value;
     const bool is_there = http_query_get(x->request.query, name, &scratch, &value);
     const char *text = is_there ? arena_strdup(arena, value) : "";
-    buf_release(&scratch);
     return slice_str(text);
 }
 

@@ -309,7 +309,7 @@ static void write_sort_key(struct slice namespace, const struct object *pod, str
 
 static struct pod_class *sort_of(struct policy_index *b, struct slice namespace, const struct object *pod)
 {
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     write_sort_key(namespace, pod, &key);
     struct pod_class *s = map_get(&b->classes, buf_slice(&key));
     if (s == NULL) {
@@ -327,7 +327,6 @@ static struct pod_class *sort_of(struct policy_index *b, struct slice namespace,
         LIST_FOR_EACH(at, &s->space->entries)
         change_requested(b, s, NULL, container_of(at, struct entry, link));
     }
-    buf_release(&key);
     return s;
 }
 

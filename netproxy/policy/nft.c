@@ -287,12 +287,11 @@ static struct slice address_key(const struct ip *address) { return slice_of(addr
 static void element(void *arg, const char *name, const struct ip *address, uint16_t port, bool there)
 {
     const uint16_t filled[] = {htons(port), 0};
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     buf_append_slice(&key, address_key(address));
     if (port != 0)
         buf_append(&key, filled, sizeof filled);
     put_element(arg, name, buf_slice(&key), there);
-    buf_release(&key);
 }
 
 static void isolate(void *arg, enum policy_direction direction, const struct ip *address, bool isolated)

@@ -163,11 +163,10 @@ static void follow(struct ports *p, const struct pod_port *links, size_t count)
 {
     struct port *port;
     for (size_t i = 0; i < count; i++) {
-        char *key = key_of(&links[i]);
+        SCOPED_TEXT char *key = key_of(&links[i]);
         port = map_get(&p->ports, slice_str(key));
         if (port != NULL)
             port->is_listed = strcmp(port->link.owner.id, links[i].owner.id) == 0;
-        mem_free(key);
     }
 
     for (size_t at = 0; (port = next_port(p, &at)) != NULL;)
@@ -187,7 +186,7 @@ static void follow(struct ports *p, const struct pod_port *links, size_t count)
 
 int ports_scan(struct ports *p, struct err *reterr)
 {
-    struct buf links = {0};
+    SCOPED(buf_release) struct buf links = {0};
     const uint32_t bridge = pod_bridge_index();
     int rv = bridge == 0 || bridge == p->bridge ? 0 : pod_bridge_filter(bridge, reterr);
     if (rv == 0) {
@@ -199,7 +198,6 @@ int ports_scan(struct ports *p, struct err *reterr)
         follow(p, (const void *)links.data, links.size / sizeof(struct pod_port));
         flows_start(&p->flows);
     }
-    buf_release(&links);
     return rv;
 }
 

@@ -126,7 +126,7 @@ static bool know_self(struct routes *r)
     if (r->self.master)
         return true;
     const struct object *o = informer_get(r->nodes, slice_str(r->node_name));
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *node = o == NULL ? NULL : object_tree(o, d);
     struct slice pods = json_string_at(node, "spec.podCIDR"), address = internal_address(node);
     const bool known = is_routable(address, pods) && pods.size < sizeof r->self.pods;
@@ -140,7 +140,6 @@ static bool know_self(struct routes *r)
             r->state = ROUTES_NEW;
         r->self = now;
     }
-    json_doc_free(d);
     return known;
 }
 
@@ -169,7 +168,7 @@ static const struct json *masters_data(const struct routes *r, struct json_doc *
 /* The entry of a former master must not compete with the node that has its address now. */
 static void collect_masters(struct routes *r, struct tunnel_guard *guard, struct route_table *ret)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     for (struct json_iterator i = json_iterate(masters_data(r, d)); json_next(&i);) {
         struct slice key = json_string(i.value);
         (void)slice_cut(&key, ' '); /* the mode */
@@ -181,7 +180,6 @@ static void collect_masters(struct routes *r, struct tunnel_guard *guard, struct
         route_table_want_master(&r->self, &r->has, slice_str(address), key, ret);
         map_put(&guard->masters, slice_str(address), r);
     }
-    json_doc_free(d);
 }
 
 static void collect(struct routes *r, struct tunnel_guard *guard, struct route_table *ret)
@@ -189,7 +187,7 @@ static void collect(struct routes *r, struct tunnel_guard *guard, struct route_t
     char odd[256] = "", its[16] = "", text[IP_TEXT_MAX];
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(informer_objects(r->nodes), &at)) != NULL;) {
-        struct json_doc *d = json_doc_new();
+        SCOPED_DOC struct json_doc *d = json_doc_new();
         const struct json *node = object_tree(e->value, d);
         struct slice pods = json_string_at(node, "spec.podCIDR"), address = internal_address(node);
         const struct slice address6 = internal_address6(node, text);
@@ -212,7 +210,6 @@ static void collect(struct routes *r, struct tunnel_guard *guard, struct route_t
                 (void)snprintf(its, sizeof its, "%.*s", SLICE_ARGS(mode));
             }
         }
-        json_doc_free(d);
     }
     if (!r->self.master)
         collect_masters(r, guard, ret);
@@ -382,13 +379,13 @@ static void put_annotation(const char *name, const char *value, struct buf *out)
 static void publish(struct routes *r)
 {
     const struct object *o = informer_get(r->nodes, slice_str(r->node_name));
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *node = object_tree(o, d);
     const char *mode = own_mode(r), *key = r->self.mode == ROUTE_MODE_WIREGUARD ? r->has.key : "";
     if (!r->publishes && (!slice_is(annotation(node, MODE_ANNOTATION), mode) ||
                           !slice_is(annotation(node, WIREGUARD_ANNOTATION), key))) {
-        struct buf body = {0};
-        char *path = kube_path("/api/v1/nodes/%s", r->node_name);
+        SCOPED(buf_release) struct buf body = {0};
+        SCOPED_TEXT char *path = kube_path("/api/v1/nodes/%s", r->node_name);
         buf_append_str(&body, "{\"metadata\":{\"annotations\":{");
         put_annotation(MODE_ANNOTATION, mode, &body);
         buf_append_char(&body, ',');
@@ -398,10 +395,7 @@ static void publish(struct routes *r)
         r->publishes = true;
         r->open++;
         kube_patch(r->client, &r->publish, path, KUBE_PATCH_MERGE, buf_slice(&body));
-        buf_release(&body);
-        mem_free(path);
     }
-    json_doc_free(d);
 }
 
 /* Two masters may create the ConfigMap at once. The loser sees it arrive, and patches it. */
@@ -412,9 +406,9 @@ static void publish_master(struct routes *r)
         (void)snprintf(entry, sizeof entry, "wireguard %s", r->has.key);
     else if (r->self.mode != ROUTE_MODE_ROUTES)
         (void)snprintf(entry, sizeof entry, "%s", route_mode_name(r->self.mode));
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     if (!r->publishes && !r->removed && !slice_is(json_string(json_get(masters_data(r, d), r->master_key)), entry)) {
-        struct buf body = {0};
+        SCOPED(buf_release) struct buf body = {0};
         buf_append_str(&body, "{\"metadata\":{\"name\":\"" MASTERS_NAME "\"},\"data\":{");
         put_annotation(r->master_key, entry, &body);
         buf_append_str(&body, "}}");
@@ -425,9 +419,7 @@ static void publish_master(struct routes *r)
             kube_create(r->client, &r->publish, CONFIG_MAPS, buf_slice(&body));
         else
             kube_patch(r->client, &r->publish, CONFIG_MAPS "/" MASTERS_NAME, KUBE_PATCH_MERGE, buf_slice(&body));
-        buf_release(&body);
     }
-    json_doc_free(d);
 }
 
 /* Without the masters' entries, a restart would briefly remove their routes and WireGuard sessions. */
@@ -484,10 +476,8 @@ void routes_node_changed(struct routes *r, const struct object *old, const struc
 
 static bool has_own_entry(const struct routes *r, const struct object *masters)
 {
-    struct json_doc *d = json_doc_new();
-    const bool has = json_get(json_get(object_tree(masters, d), "data"), r->master_key) != NULL;
-    json_doc_free(d);
-    return has;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    return json_get(json_get(object_tree(masters, d), "data"), r->master_key) != NULL;
 }
 
 /* A removed master may still reach the API. It must not write its entry again. */

@@ -42,7 +42,7 @@ static struct slice key_of(const struct map_entry *route) { return slice_str(((s
 
 static void remove_peers(const struct route_table *has, const struct route_table *wanted, struct commands *out)
 {
-    struct map keys = {.entries = NULL};
+    SCOPED(map_release) struct map keys = {.entries = NULL};
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&wanted->routes, &at)) != NULL;)
         map_put(&keys, key_of(e), e);
@@ -50,7 +50,6 @@ static void remove_peers(const struct route_table *has, const struct route_table
         if (map_get(&keys, map_key(e)) == NULL)
             commands_add(out, (struct command){.argv = {"wg", "set", DEVICE, "peer",
                                                         arena_strdup(&out->arena, map_key(e)), "remove"}});
-    map_release(&keys);
 }
 
 static bool is_missing(const struct route_table *has, const struct map_entry *route)
@@ -67,9 +66,9 @@ static bool is_second(const struct map_entry *route)
 /* A peer's section must list the addresses of both families, because it replaces the previous list. */
 static void put_peers(const struct route_table *has, const struct route_table *wanted, bool all, struct commands *out)
 {
-    struct map ipv6 = {.entries = NULL}; /* key → the entry of the peer's IPv6 route */
+    SCOPED(map_release) struct map ipv6 = {.entries = NULL}; /* key → the entry of the peer's IPv6 route */
     struct map_entry *e;
-    struct buf config = {0};
+    SCOPED(buf_release) struct buf config = {0};
     for (size_t at = 0; (e = map_next(&wanted->routes, &at)) != NULL;)
         if (is_second(e))
             map_put(&ipv6, key_of(e), e);
@@ -89,8 +88,6 @@ static void put_peers(const struct route_table *has, const struct route_table *w
     }
     if (config.size > 0)
         commands_add(out, (struct command){{"wg", "addconf", DEVICE, "/dev/stdin"}, .input = buf_slice(&config)});
-    buf_release(&config);
-    map_release(&ipv6);
 }
 
 void wireguard_difference(const struct route_self *self, const struct route_table *has,

@@ -65,7 +65,7 @@ static bool owner_key(const struct object *slice, struct buf *out)
 
 void changed_services_put_slice(struct changed_services *w, struct object *old, struct object *new)
 {
-    struct buf before = {0}, after = {0};
+    SCOPED(buf_release) struct buf before = {0}, after = {0};
     bool was = owner_key(old, &before), is = owner_key(new, &after);
     if (was)
         take_out(entry(w, buf_slice(&before)), old);
@@ -75,8 +75,6 @@ void changed_services_put_slice(struct changed_services *w, struct object *old, 
         mark(w, buf_slice(&before));
     if (is)
         mark(w, buf_slice(&after));
-    buf_release(&before);
-    buf_release(&after);
 }
 
 bool changed_services_next(struct changed_services *w, struct slice *ret_key, struct changed_service *ret)

@@ -49,7 +49,7 @@ struct firewall {
 void firewall_changes(const struct firewall_needs *needs, struct slice listing, bool rewrite, struct buf *out)
 {
     static const char *const protocols[] = {"udp", "tcp"};
-    struct buf rules = {0}, changes = {0};
+    SCOPED(buf_release) struct buf rules = {0}, changes = {0};
     buf_printf(&rules,
                "-A KEELSON-FORWARD -s %s -j ACCEPT\n-A KEELSON-FORWARD -d %s -j ACCEPT\n"
                "-A KEELSON-FORWARD -m mark --mark %#x/%#x -j ACCEPT\n",
@@ -62,8 +62,6 @@ void firewall_changes(const struct firewall_needs *needs, struct slice listing, 
     iptables_chain_put(listing, "INPUT", "KEELSON-INPUT", buf_slice(&rules), rewrite, &changes);
     if (changes.size > 0)
         buf_printf(out, "*filter\n%sCOMMIT\n", changes.data);
-    buf_release(&rules);
-    buf_release(&changes);
 }
 
 /* --- carrying it out --- */
@@ -213,7 +211,7 @@ static void remove_from(struct firewall *f, size_t variant)
 static void removal_commanded(struct proc_run *run, int status, const struct proc_exit *exit)
 {
     struct firewall *f = run->data;
-    struct buf changes = {0};
+    SCOPED(buf_release) struct buf changes = {0};
     if (f->state == FIREWALL_LISTING && status == 0 && exit->code == 0 && exit->signal == 0) {
         iptables_chain_remove(buf_slice(&run->output), "FORWARD", "KEELSON-FORWARD", &changes);
         iptables_chain_remove(buf_slice(&run->output), "INPUT", "KEELSON-INPUT", &changes);
@@ -226,7 +224,6 @@ static void removal_commanded(struct proc_run *run, int status, const struct pro
     } else {
         remove_from(f, f->current + 1);
     }
-    buf_release(&changes);
 }
 
 void firewall_remove(struct env *env, void (*done)(void *arg), void *arg)

@@ -58,13 +58,12 @@ static void respond(void *core, struct http_exchange *x)
         {SLICE("X-Content-Type-Options"), SLICE("nosniff")},
         {SLICE("X-Load-Balancing-Endpoint-Weight"), slice_of(weight, (size_t)digits)},
     };
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_printf(&text,
                "{\"service\":{\"namespace\":\"%.*s\",\"name\":\"%.*s\"},\"localEndpoints\":%zu,"
                "\"serviceProxyHealthy\":%s}",
                SLICE_ARGS(namespace), SLICE_ARGS(name), p->endpoints, healthy ? "true" : "false");
     http_respond(x, healthy && p->endpoints > 0 ? 200 : 503, headers, ARRAY_LEN(headers), buf_slice(&text), NULL);
-    buf_release(&text);
 }
 
 static void listen_at(struct port *p)

@@ -181,7 +181,7 @@ static void strangers(struct writing *w, const struct port *p, const char *chain
 /* Writes the chains of one Service port. */
 static void port_chains(struct writing *w, const struct port *p)
 {
-    struct map seen = {0};
+    SCOPED(map_release) struct map seen = {0};
     char all[32], local[32], outside[32];
     const struct rule *near = p->external_local != NULL                          ? p->external_local
                               : p->cluster != NULL && p->cluster->internal_local ? p->cluster
@@ -205,7 +205,6 @@ static void port_chains(struct writing *w, const struct port *p)
         declare(w, outside);
         external(w, p, outside, all, has_local(p->external_local) ? local : NULL);
     }
-    map_release(&seen);
 }
 
 /* --- dispatch rules --- */
@@ -335,10 +334,9 @@ static void remove_unwritten(struct writing *w, struct slice names, struct buf *
 
 static void keep_names(struct writing *w, struct slice key, struct buf *old)
 {
-    char *before = map_get(&w->rules->chains, key);
+    SCOPED_TEXT char *before = map_get(&w->rules->chains, key);
     if (before != NULL)
         buf_append_str(old, before);
-    mem_free(before);
     if (w->names.size > 0)
         map_put(&w->rules->chains, key, mem_slice_dup(buf_slice(&w->names)));
     else

@@ -54,7 +54,7 @@ static void write_removal(const char *server, struct slice line, struct buf *dra
 /* Deleting a real server would end its connections. So one of TCP gets the weight 0, and a line in `draining`. */
 static void write_reals(const char *server, struct slice old, struct slice new, struct buf *draining, struct buf *out)
 {
-    struct map lines = {0}, leaving = {0};
+    SCOPED(map_release) struct map lines = {0}, leaving = {0};
     for (struct slice rest = old; rest.size > 0;) {
         const struct slice line = slice_cut(&rest, '\n');
         map_put(&lines, line, &lines);
@@ -73,8 +73,6 @@ static void write_reals(const char *server, struct slice old, struct slice new, 
         if (map_get(&leaving, real_of(line)) != NULL)
             write_removal(server, line, draining, out);
     }
-    map_release(&lines);
-    map_release(&leaving);
 }
 
 /* Adds the draining real servers to `text`. */
@@ -85,10 +83,9 @@ static void server_change(const char *server, const char *before, struct buf *te
     if (!slice_equal(old_way, new_way))
         buf_printf(out, "%s %s %.*s\n", before == NULL ? "-A" : "-E", server, SLICE_ARGS(new_way));
 
-    struct buf draining = {0};
+    SCOPED(buf_release) struct buf draining = {0};
     write_reals(server, old, new, &draining, out);
     buf_append_slice(text, buf_slice(&draining));
-    buf_release(&draining);
 }
 
 static bool has_reals(const char *text) { return text != NULL && strchr(text, '\n') != NULL; }
@@ -97,7 +94,7 @@ static void write_servers(struct ipvs_rules *r, const struct rule_table *b, stru
 {
     struct map wanted = {0};
     struct map_entry *e;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;) {
         const struct rule *rule = e->value;
         char server[96];
@@ -108,11 +105,10 @@ static void write_servers(struct ipvs_rules *r, const struct rule_table *b, stru
             continue;
         buf_reset(&text);
         server_text(r, rule, &text);
-        char *before = map_remove(&r->servers, slice_str(server));
+        SCOPED_TEXT char *before = map_remove(&r->servers, slice_str(server));
         if (before == NULL || strcmp(before, text.data) != 0)
             server_change(server, before, &text, out);
         char *after = mem_slice_dup(buf_slice(&text));
-        mem_free(before);
         mem_free(map_put(&wanted, slice_str(server),
                          after)); /* an external address may be the node's own: the later rule wins */
     }
@@ -122,7 +118,6 @@ static void write_servers(struct ipvs_rules *r, const struct rule_table *b, stru
     }
     map_release(&r->servers);
     r->servers = wanted;
-    buf_release(&text);
 }
 
 /* --- addresses --- */
@@ -182,14 +177,13 @@ static void write_filter(const struct ipvs_rules *r, const struct rule *rule, st
  * address may be one of the host's. */
 static void write_cluster_ips(const struct rule_table *b, const char *target, struct buf *out)
 {
-    struct map addresses = {0};
+    SCOPED(map_release) struct map addresses = {0};
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;) {
         const struct rule *rule = e->value;
         if (!rule->external && map_put(&addresses, slice_str(rule->address), &addresses) == NULL)
             buf_printf(out, "-A KUBE-SERVICES -d %s/32 -j %s\n", rule->address, target);
     }
-    map_release(&addresses);
 }
 
 /* The pods' host ports would take the ports of external addresses before IPVS does. */
@@ -223,7 +217,7 @@ static void write_own_filter(const struct ipvs_rules *r, const struct rule *rule
 /* Masquerades hairpin traffic and clients that are not pods. A Local policy keeps the client's address. */
 static void write_nat(const struct ipvs_rules *r, const struct rule_table *b, struct buf *out)
 {
-    struct map pods = {0};
+    SCOPED(map_release) struct map pods = {0};
     struct map_entry *e;
     struct ip_range network = {.first.size = 0};
     (void)ip_network_read(slice_str(r->cidr), &network); /* validated at startup */
@@ -243,7 +237,6 @@ static void write_nat(const struct ipvs_rules *r, const struct rule_table *b, st
     buf_printf(out, "-A KUBE-POSTROUTING ! -s %s -m ipvs --ipvs -j MASQUERADE\n", r->cidr);
     if (r->hides_pods)
         buf_printf(out, "-A KUBE-POSTROUTING -s %s ! -d %s -j MASQUERADE --random-fully\n", r->cidr, r->cidr);
-    map_release(&pods);
 }
 
 static void write_tables(const struct ipvs_rules *r, const struct rule_table *b, struct buf *out)
@@ -285,7 +278,7 @@ void ipvs_rules_write(struct ipvs_rules *r, const struct rule_table *b, struct b
 /* "-A -t 10.96.0.1:443 -s rr", "-a -t 10.96.0.1:443 -r 10.244.1.2:6443 -m -w 1" */
 void ipvs_rules_adopt(struct ipvs_rules *r, struct slice lines)
 {
-    struct map texts = {0}; /* server → struct buf * */
+    SCOPED(map_release) struct map texts = {0}; /* server → struct buf * */
     struct map_entry *e;
     ipvs_rules_release(r);
     while (lines.size > 0) {
@@ -311,7 +304,6 @@ void ipvs_rules_adopt(struct ipvs_rules *r, struct slice lines)
         buf_release(e->value);
         mem_free(e->value);
     }
-    map_release(&texts);
 }
 
 void ipvs_rules_release(struct ipvs_rules *r)

@@ -45,12 +45,11 @@ static void drop_range(struct nft_batch *b, const struct ip_range *range)
 
 static void drop_ranges_of(struct nft_batch *b, const struct object *service_cidr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct ip_range range;
     for (struct json_iterator i = json_iterate(json_at(object_tree(service_cidr, d), "spec.cidrs")); json_next(&i);)
         if (ip_network_read(json_string(i.value), &range))
             drop_range(b, &range);
-    json_doc_free(d);
 }
 
 /* The DNS address, and in the ipvs mode every cluster IP, is an address of the node itself. */

@@ -34,11 +34,11 @@ void warnings_post(struct warnings *w, const struct object *about, const struct 
 {
     if (w->close.begun)
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = object_tree(about, d);
-    struct buf body = {0};
-    char *name = mem_printf("%s.invalid.%s", about->uid, about->resource_version);
-    char *path = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(about->namespace));
+    SCOPED(buf_release) struct buf body = {0};
+    SCOPED_TEXT char *name = mem_printf("%s.invalid.%s", about->uid, about->resource_version);
+    SCOPED_TEXT char *path = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(about->namespace));
     json_set_str(d, tree, "apiVersion", warning->api_version);
     json_set_str(d, tree, "kind", warning->kind);
     struct json *event = event_new(d, tree,
@@ -53,10 +53,6 @@ void warnings_post(struct warnings *w, const struct object *about, const struct 
     p->call = (struct kube_call){.done = on_posted, .data = w};
     list_push_back(&w->postings, &p->link);
     kube_create(w->client, &p->call, path, buf_slice(&body));
-    buf_release(&body);
-    mem_free(path);
-    mem_free(name);
-    json_doc_free(d);
 }
 
 void warnings_close(struct warnings *w, void (*closed)(void *arg), void *arg)

@@ -55,7 +55,7 @@ static int import(struct command *c)
 {
     struct err err;
     struct image_ref ref;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *entries = NULL;
     char self[4096], *scratch = mem_printf("%s/" IMAGE_IMPORTED "/scratch", c->nodes[0].root),
                      *layout = mem_printf("%s/layout", scratch);
@@ -78,7 +78,6 @@ static int import(struct command *c)
     (void)host_remove_tree(scratch, NULL); /* the next import retries */
     mem_free(scratch);
     mem_free(layout);
-    json_doc_free(d);
     return code;
 }
 

@@ -354,10 +354,10 @@ static void volumes_write(struct call *c)
 
 static struct json *sandbox_config(struct call *c)
 {
-    struct buf resolver = {0};
+    SCOPED(buf_release) struct buf resolver = {0};
     const struct pod *p = c->w.request->pod;
-    char *cgroup = cgroup_path_of(c->rt->cgroup_root, p, NULL);
-    char *logs = runtime_log_directory(c->rt->place.root, p->namespace, p->name, p->uid, "");
+    SCOPED_TEXT char *cgroup = cgroup_path_of(c->rt->cgroup_root, p, NULL);
+    SCOPED_TEXT char *logs = runtime_log_directory(c->rt->place.root, p->namespace, p->name, p->uid, "");
     (void)host_read_file(runtime_work_pod_directory(&c->w, "/etc/resolv.conf"), 0, RUNTIME_STATE_BYTES_MAX, &resolver,
                          NULL);
     const struct cri_config_options o = {.pod = p,
@@ -367,11 +367,7 @@ static struct json *sandbox_config(struct call *c)
                                          .host = &c->rt->place.facts,
                                          .hostname = runtime_work_hostname(&c->w),
                                          .resolver = buf_slice(&resolver)};
-    struct json *config = cri_config_sandbox(c->doc, &o);
-    mem_free(cgroup);
-    mem_free(logs);
-    buf_release(&resolver);
-    return config;
+    return cri_config_sandbox(c->doc, &o);
 }
 
 /* The address is recorded last, because a restarted agent takes it as proof that the sandbox is complete. */
@@ -448,10 +444,9 @@ static void slice_set(struct call *c, struct cgroup_limits limits, void (*then)(
         then(&c->w, 0);
         return;
     }
-    char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
+    SCOPED_TEXT char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
     c->w.argv[1] = "slices";
     cgroup_slice_arguments(cgroup, &limits, c->rt->place.pod_pids_max, c->w.argv + 2, &c->w.arena);
-    mem_free(cgroup);
     runtime_work_help(&c->w, 2 + HOST_SLICE_ARGUMENTS, then);
 }
 
@@ -514,12 +509,12 @@ static void sandbox_next(struct call *c);
 static void sandbox_clear(struct call *c)
 {
     const char *const roots[] = {c->rt->cgroupfs_root, c->rt->slice_root}; /* the driver may have changed */
-    struct buf processes = {0};
+    SCOPED(buf_release) struct buf processes = {0};
     size_t n = runtime_work_remove_arguments(&c->w);
     c->w.argv[n++] = "--unmount";
     c->w.argv[n++] = runtime_work_pod_directory(&c->w, "");
     for (size_t i = 0; i < ARRAY_LEN(roots); i++) {
-        char *cgroup = cgroup_path_of(roots[i], c->w.request->pod, NULL);
+        SCOPED_TEXT char *cgroup = cgroup_path_of(roots[i], c->w.request->pod, NULL);
         const bool is_current = roots[i] == c->rt->cgroup_root;
         const bool exists = is_current || host_cgroup_read("pids", cgroup, "cgroup.procs", &processes, NULL) == 0;
         if (exists)
@@ -528,9 +523,7 @@ static void sandbox_clear(struct call *c)
             c->w.argv[n++] = "--cgroup";
             c->w.argv[n++] = arena_strdup(&c->w.arena, slice_str(cgroup));
         }
-        mem_free(cgroup);
     }
-    buf_release(&processes);
     runtime_work_help(&c->w, n, runtime_work_finish);
 }
 
@@ -780,7 +773,7 @@ static int container_config(struct call *c)
         container->target == NULL ? NULL : cri_watch_find(c->rt, c->w.request->pod->uid, container->target);
     if (rv == 0 && container->target != NULL && target == NULL)
         rv = err_set(&c->w.err, ERR_UNAVAILABLE, "target container \"%s\" is not running", container->target);
-    char *seccomp_path = runtime_seccomp_path(c->rt->place.root, container);
+    SCOPED_TEXT char *seccomp_path = runtime_seccomp_path(c->rt->place.root, container);
     const struct cri_config_options o = {.pod = c->w.request->pod,
                                          .seccomp_path = seccomp_path,
                                          .container = container,
@@ -798,7 +791,6 @@ static int container_config(struct call *c)
                                          .ret_skipped = &c->w.request->skipped_variables};
     if (rv == 0)
         rv = cri_config_container(c->doc, &o, &c->config, &c->w.err);
-    mem_free(seccomp_path);
     return rv;
 }
 
@@ -888,11 +880,10 @@ static void container_start(struct call *c)
 {
     const struct pod *p = c->w.request->pod;
     struct host_stat st;
-    char *logs =
+    SCOPED_TEXT char *logs =
         runtime_log_directory(c->rt->place.root, p->namespace, p->name, p->uid, runtime_work_container(&c->w)->name);
     c->log_directory = arena_strdup(&c->w.arena, slice_str(logs));
     c->directory = runtime_work_attempt_directory(&c->w, c->w.request->attempt);
-    mem_free(logs);
     if (host_stat(c->directory, &st) == 0)
         query(c, &cri_container_list, by_labels(c, runtime_work_container(&c->w)->name), c->rt->request_ms, on_old);
     else
@@ -1043,10 +1034,8 @@ static const struct runtime_ops cri_ops = {
 /* The pod's mounts are in the agent's mount namespace, and outlive the agent. */
 static int mounts_of(const struct runtime_place *p, const char *uid)
 {
-    char *directory = mem_printf("%s/run/%s/" HOST_MEMORY, p->root, uid);
-    const int pid = host_memory_here(directory);
-    mem_free(directory);
-    return pid;
+    SCOPED_TEXT char *directory = mem_printf("%s/run/%s/" HOST_MEMORY, p->root, uid);
+    return host_memory_here(directory);
 }
 
 static void runtime_free(struct runtime_cri *rt)
@@ -1089,11 +1078,10 @@ void runtime_cri_close(struct runtime_cri *rt, void (*closed)(void *arg), void *
 static void cgroup_roots_init(struct runtime_cri *rt, const struct runtime_cri_options *o)
 {
     struct host_stat st;
-    char *file = mem_printf("%s/" HOST_SLICE_FILE, o->root);
+    SCOPED_TEXT char *file = mem_printf("%s/" HOST_SLICE_FILE, o->root);
     rt->cgroupfs_root = mem_strdup(o->cgroup_root);
     rt->slice_root = cgroup_slice_root(o->cgroup_root);
     rt->cgroup_root = host_stat(file, &st) == 0 ? rt->slice_root : rt->cgroupfs_root;
-    mem_free(file);
 }
 
 int runtime_cri_new(struct env *env, const struct runtime_cri_options *o, struct runtime *ret,

@@ -108,20 +108,18 @@ static bool is_imported(const struct map *imported, const struct json *image)
 
 static void imported_read(struct cri_images *i, struct map *ret)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *index = NULL;
-    char *layout = mem_printf("%s/" IMAGE_PINNED, i->rt->place.root);
+    SCOPED_TEXT char *layout = mem_printf("%s/" IMAGE_PINNED, i->rt->place.root);
     (void)image_layout_index(layout, d, &index, NULL); /* nothing was imported */
     for (struct json_iterator at = json_iterate(json_get(index, "manifests")); json_next(&at);)
         (void)map_put(ret, image_layout_name(at.value), i);
-    mem_free(layout);
-    json_doc_free(d);
 }
 
 /* The least recently used image that may be removed; empty: none. */
 static struct slice victim(struct cri_images *i, const struct json *containers)
 {
-    struct map imported = {0};
+    SCOPED(map_release) struct map imported = {0};
     imported_read(i, &imported);
     struct slice oldest = {0};
     const uint64_t now = clock_monotonic_ms(&i->rt->env->clock);
@@ -136,7 +134,6 @@ static struct slice victim(struct cri_images *i, const struct json *containers)
         oldest = id;
         oldest_ms = when;
     }
-    map_release(&imported);
     return oldest;
 }
 
@@ -159,7 +156,7 @@ static void on_removed(struct cri_query *q, int status, const struct err *why)
 static void on_containers(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_images *i = container_of(q, struct cri_images, question);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *request = json_new_object(d);
     const struct slice id = status < 0 ? (struct slice){0} : victim(i, q->query.response);
     (void)why; /* the monitor reports a runtime that is down */
@@ -177,7 +174,6 @@ static void on_containers(struct cri_query *q, int status, const struct err *why
         q->done = on_removed;
         cri_query_start(i->rt, q, &cri_image_remove, request, i->rt->request_ms);
     }
-    json_doc_free(d);
 }
 
 static unsigned percent_used(const char *directory)
@@ -209,10 +205,9 @@ static void on_disk(struct cri_query *q, int status, const struct err *why)
         rest(i);
         return;
     }
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     q->done = on_containers;
     cri_query_start(i->rt, q, &cri_container_list, json_new_object(d), i->rt->request_ms);
-    json_doc_free(d);
 }
 
 /* --- the list --- */
@@ -220,13 +215,12 @@ static void on_disk(struct cri_query *q, int status, const struct err *why)
 /* An image that has just arrived, perhaps through another client of the runtime, is about to be used. */
 static void arrivals_mark(struct cri_images *i, const struct json *list)
 {
-    struct map known = {0};
+    SCOPED(map_release) struct map known = {0};
     for (struct json_iterator at = json_iterate(i->list); json_next(&at);)
         (void)map_put(&known, json_string_at(at.value, "id"), i);
     for (struct json_iterator at = json_iterate(i->doc == NULL ? NULL : list); json_next(&at);)
         if (map_get(&known, json_string_at(at.value, "id")) == NULL)
             image_uses_mark(&i->used, json_string_at(at.value, "id"), clock_monotonic_ms(&i->rt->env->clock));
-    map_release(&known);
 }
 
 static void on_list(struct cri_query *q, int status, const struct err *why)
@@ -253,10 +247,9 @@ static void on_list(struct cri_query *q, int status, const struct err *why)
 static void look(struct timer *t)
 {
     struct cri_images *i = container_of(t, struct cri_images, timer);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     i->question.done = on_list;
     cri_query_start(i->rt, &i->question, &cri_image_list, json_new_object(d), i->rt->request_ms);
-    json_doc_free(d);
 }
 
 struct json *runtime_cri_images(const struct runtime_cri *rt, struct json_doc *d, size_t max)

@@ -89,7 +89,7 @@ static struct slice cause_of(struct slice text)
 /* The error stream holds a Status object for a command, plain text for a port, and nothing after success. */
 static int verdict(struct stream *s)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *given = NULL;
     const struct slice text = buf_slice(&s->given);
     int rv = 0;
@@ -105,7 +105,6 @@ static int verdict(struct stream *s)
         else
             rv = err_set(&s->err, ERR_UNAVAILABLE, "%.*s", SLICE_ARGS(json_string(json_get(given, "message"))));
     }
-    json_doc_free(d);
     return rv;
 }
 
@@ -214,12 +213,11 @@ static void on_end(struct grpc_query *a, int status, const struct err *why)
 
 static void end_query(struct stream *s)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     s->querying = true;
     s->query = (struct grpc_query){.done = on_end, .data = s};
     grpc_query_start(s->rt->env, &s->query, s->rt->socket, &cri_container_status, cri_by_id(d, s->id),
                      s->rt->request_ms);
-    json_doc_free(d);
 }
 
 static void on_close(struct http_tunnel *t)
@@ -347,7 +345,7 @@ static void streams_open(struct stream *s, bool input, bool terminal)
 static void query(struct stream *s, const struct cri_watch *w)
 {
     const struct runtime_stream *r = s->request;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *request = cri_by_id(d, w->id), *words = json_new_array(d);
     const struct pod_container *container = r->port > 0 ? NULL : &r->pod->containers[r->index];
     const bool attach = r->port == 0 && r->command == NULL;
@@ -372,7 +370,6 @@ static void query(struct stream *s, const struct cri_watch *w)
                      : attach    ? &cri_attach
                                  : &cri_exec,
                      request, s->rt->request_ms);
-    json_doc_free(d);
 }
 
 void runtime_cri_stream_start(void *impl, struct runtime_stream *request)

@@ -22,7 +22,7 @@
 static void watch_free(struct cri_watch *w)
 {
     struct runtime_cri *rt = w->rt;
-    char *uid = w->uid;
+    SCOPED_TEXT char *uid = w->uid;
     loop_timer_stop(&rt->env->loop, &w->timer);
     if (w->process.pid > 0)
         proc_unwatch(&rt->env->proc, &w->process);
@@ -34,7 +34,6 @@ static void watch_free(struct cri_watch *w)
     mem_free(w);
     if (!rt->close.begun)
         runtime_cri_stop_waits_check(rt, uid);
-    mem_free(uid);
 }
 
 void cri_watch_free(struct cri_watch *w) { watch_free(w); }
@@ -80,10 +79,9 @@ static void ended(struct cri_watch *w, const struct json *status)
         forget(w);
         return;
     }
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     w->status.done = on_removed;
     cri_query_start(rt, &w->status, &cri_container_remove, cri_by_id(d, w->id), rt->request_ms);
-    json_doc_free(d);
 }
 
 /* --- its process --- */
@@ -100,10 +98,8 @@ static void on_exited(struct proc_watch *process, const struct proc_exit *exit)
 /* For each container, gVisor and Kata report the process of its sandbox, which outlives it. */
 static bool is_sandbox_process(const struct cri_watch *w, int pid)
 {
-    char *directory = mem_printf("%s/run/%s/" HOST_SANDBOX, w->rt->place.root, w->uid);
-    const bool is_same = recovery_number(directory, "pid") == pid;
-    mem_free(directory);
-    return is_same;
+    SCOPED_TEXT char *directory = mem_printf("%s/run/%s/" HOST_SANDBOX, w->rt->place.root, w->uid);
+    return recovery_number(directory, "pid") == pid;
 }
 
 static void process_watch(struct cri_watch *w, int pid)
@@ -151,12 +147,11 @@ void cri_watch_poll(struct cri_watch *w)
 {
     if (w->over || cri_query_open(&w->status)) /* that request's callback continues */
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     loop_timer_stop(&w->rt->env->loop, &w->timer);
     w->status.done = on_status;
     cri_query_start(w->rt, &w->status, w->container == NULL ? &cri_sandbox_status : &cri_container_status,
                     cri_by_id(d, w->id), w->rt->request_ms);
-    json_doc_free(d);
 }
 
 /* --- its log --- */
@@ -174,28 +169,23 @@ static void on_reopened(struct cri_query *q, int status, const struct err *why)
 static bool log_rotate(struct cri_watch *w)
 {
     struct host_stat st;
-    struct buf path = {0};
-    struct json_doc *d = json_doc_new();
-    char *link = mem_printf("%s/log", w->directory);
+    SCOPED(buf_release) struct buf path = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED_TEXT char *link = mem_printf("%s/log", w->directory);
     const bool has_log = w->container != NULL && host_read_link(link, &path) == 0;
     const int rv = has_log ? host_stat(path.data, &st) : ERR_INVALID;
     const bool is_long = rv == 0 && st.size_bytes > (uint64_t)w->rt->place.log_bytes_max;
     const bool reopens =
         is_long || rv == ERR_NOT_FOUND; /* after an interrupted rotation, the old file would grow for ever */
     for (int i = w->rt->place.log_files - 1; i >= 1 && is_long; i--) {
-        char *from = i == 1 ? mem_strdup(path.data) : mem_printf("%s.%d", path.data, i - 1);
-        char *to = mem_printf("%s.%d", path.data, i);
+        SCOPED_TEXT char *from = i == 1 ? mem_strdup(path.data) : mem_printf("%s.%d", path.data, i - 1);
+        SCOPED_TEXT char *to = mem_printf("%s.%d", path.data, i);
         (void)host_rename(from, to, NULL); /* missing before the first rotation */
-        mem_free(from);
-        mem_free(to);
     }
     if (reopens) {
         w->status.done = on_reopened;
         cri_query_start(w->rt, &w->status, &cri_container_reopen_log, cri_by_id(d, w->id), w->rt->request_ms);
     }
-    buf_release(&path);
-    mem_free(link);
-    json_doc_free(d);
     return reopens;
 }
 
@@ -236,14 +226,13 @@ static void on_stopped(struct cri_query *q, int status, const struct err *why)
 
 static void stop_send(struct cri_watch *w)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *request = cri_by_id(d, w->id);
     w->sent = w->wanted;
     w->stop.done = on_stopped;
     json_set_int(d, request, "timeout", w->sent == SIGKILL ? 0 : STOP_MAX_S);
     cri_query_start(w->rt, &w->stop, &cri_container_stop, request,
                     w->sent == SIGKILL ? w->rt->request_ms : STOP_MAX_S * 1000);
-    json_doc_free(d);
 }
 
 void cri_watch_stop(struct cri_watch *w, int signal)
@@ -342,10 +331,9 @@ static void on_layers(struct cri_query *q, int status, const struct err *why)
 static void stats_refresh(struct runtime_cri *rt, uint64_t now_ms)
 {
     if (!cri_query_open(&rt->layers) && (rt->layers_at_ms == 0 || now_ms - rt->layers_at_ms >= LAYERS_KEEP_MS)) {
-        struct json_doc *d = json_doc_new();
+        SCOPED_DOC struct json_doc *d = json_doc_new();
         rt->layers.done = on_layers;
         cri_query_start(rt, &rt->layers, &cri_container_stats, json_new_object(d), rt->request_ms);
-        json_doc_free(d);
     }
 }
 
@@ -385,16 +373,14 @@ static bool adopt(void *arg, struct runtime_found *f, const char *id, const char
 {
     struct runtime_cri *rt = arg;
     struct runtime_exit exit;
-    struct buf own = {0};
-    char *file = mem_printf("%s/id", directory);
+    SCOPED(buf_release) struct buf own = {0};
+    SCOPED_TEXT char *file = mem_printf("%s/id", directory);
     if (f->container == NULL && host_read_file(file, 0, RUNTIME_STATE_BYTES_MAX, &own, NULL) < 0)
         buf_reset(&own);
     const char *name = f->container != NULL ? id : own.size == 0 ? "" : own.data;
     const bool runs = *name != '\0' && (f->container == NULL || f->started_ms > 0) && !recovery_exit(directory, &exit);
     if (runs)
         (void)cri_watch_new(rt, f, name, directory, 0);
-    mem_free(file);
-    buf_release(&own);
     return runs;
 }
 

@@ -183,10 +183,9 @@ static void prepare_next(struct device_task *t)
         device_task_finish(t, 0);
         return;
     }
-    char *path = kube_path("/apis/resource.k8s.io/v1/namespaces/%s/resourceclaims/%s", t->pod->namespace,
-                           device_text(t->item, "name"));
+    SCOPED_TEXT char *path = kube_path("/apis/resource.k8s.io/v1/namespaces/%s/resourceclaims/%s", t->pod->namespace,
+                                       device_text(t->item, "name"));
     device_task_get(t, path, on_claim);
-    mem_free(path);
 }
 
 void claim_steps_prepare(struct device_task *t)

@@ -80,13 +80,12 @@ bool device_is_healthy(const struct json *device) { return slice_is(json_string_
 static void names_write(const struct device_plugins *all)
 {
     const struct device_plugin *p;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *names = json_new_array(d);
     for (size_t i = 0; (p = device_plugins_next(all, &i)) != NULL;)
         if (p->presence != DEVICE_PLUGIN_EXPIRED)
             json_append(names, json_new_str(d, p->resource));
     device_names_write(all->o->root, NAMES_FILE, names, all->o->env->log);
-    json_doc_free(d);
 }
 
 /* --- the connection --- */
@@ -256,10 +255,8 @@ static int on_register(void *arg, const struct json *request, struct json_doc *d
     if (*endpoint == '\0' || !pod_path_descends(endpoint + strspn(endpoint, "/")))
         return err_set(reterr, ERR_INVALID, "the endpoint \"%.200s\" must name a socket in " HOST_DEVICE_PLUGINS,
                        endpoint);
-    char *socket = mem_printf(HOST_DEVICE_PLUGINS "/%s", endpoint);
-    const int rv = plugin_add(arg, json_string_at(request, "resource_name"), socket, NULL, reterr);
-    mem_free(socket);
-    return rv;
+    SCOPED_TEXT char *socket = mem_printf(HOST_DEVICE_PLUGINS "/%s", endpoint);
+    return plugin_add(arg, json_string_at(request, "resource_name"), socket, NULL, reterr);
 }
 
 static void on_found(void *arg, struct plugin *p, const struct json *versions)

@@ -33,14 +33,13 @@ static void on_file(void *arg, const char *name)
     if (name[0] == '.') /* left by an interrupted write */
         return;
     struct record *one = record_new();
-    char *path = mem_printf("%s/%s", r->directory, name);
+    SCOPED_TEXT char *path = mem_printf("%s/%s", r->directory, name);
     if (host_json_read(path, FILE_BYTES_MAX, one->doc, &one->tree, &err) < 0 || json_type(one->tree) != JSON_OBJECT) {
         log_error(r->log, "cannot read the record of a pod's devices; repair the file, and restart the node agent",
                   "file=%s why=%s", path, err.message);
         one->tree = json_new_object(one->doc); /* so that the file goes with its pod */
     }
     (void)map_put(&r->all, slice_str(name), one);
-    mem_free(path);
 }
 
 void device_records_init(struct device_records *r, const char *root, struct log *log)
@@ -75,7 +74,7 @@ int device_records_set(struct device_records *r, const char *uid, const char *me
 {
     const struct json *old = device_records_get(r, uid);
     struct record *one = record_new();
-    char *path = mem_printf("%s/%s", r->directory, uid);
+    SCOPED_TEXT char *path = mem_printf("%s/%s", r->directory, uid);
     one->tree = old == NULL ? json_new_object(one->doc) : json_copy(one->doc, old);
     if (json_size(list) > 0)
         json_set(one->doc, one->tree, member, json_copy(one->doc, list));
@@ -89,25 +88,21 @@ int device_records_set(struct device_records *r, const char *uid, const char *me
         record_free(is_empty ? map_remove(&r->all, slice_str(uid)) : map_put(&r->all, slice_str(uid), one));
     if (rv < 0 || is_empty)
         record_free(one);
-    mem_free(path);
     return rv;
 }
 
 struct json *device_names_read(const char *root, const char *file, struct json_doc *d)
 {
     struct json *names = NULL;
-    char *path = mem_printf("%s/devices/%s", root, file);
+    SCOPED_TEXT char *path = mem_printf("%s/devices/%s", root, file);
     (void)host_json_read(path, FILE_BYTES_MAX, d, &names, NULL); /* missing on a node without devices */
-    mem_free(path);
     return names;
 }
 
 void device_names_write(const char *root, const char *file, const struct json *names, struct log *log)
 {
     struct err err;
-    char *directory = mem_printf("%s/devices", root), *path = mem_printf("%s/%s", directory, file);
+    SCOPED_TEXT char *directory = mem_printf("%s/devices", root), *path = mem_printf("%s/%s", directory, file);
     if (host_mkdirs(directory, 0700, &err) < 0 || host_json_replace(path, names, 0600, FILE_WRITE_SOON, &err) < 0)
         log_warn(log, "cannot record the plugins of this node for the next start of the agent", "why=%s", err.message);
-    mem_free(directory);
-    mem_free(path);
 }

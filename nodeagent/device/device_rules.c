@@ -44,7 +44,7 @@ struct json *device_assignment_find(const struct json *assignments, const char *
 struct json *device_reusable(struct json_doc *d, const struct pod_container *c, const char *resource,
                              const struct json *assignments)
 {
-    struct map left = {0};
+    SCOPED(map_release) struct map left = {0};
     struct map_entry *e;
     struct json *ids = json_new_array(d);
     for (const struct pod_container *earlier = c->pod->containers; earlier < c; earlier++) {
@@ -57,7 +57,6 @@ struct json *device_reusable(struct json_doc *d, const struct pod_container *c, 
     }
     for (size_t i = 0; (e = map_next(&left, &i)) != NULL;)
         json_append(ids, json_new_string(d, map_key(e)));
-    map_release(&left);
     return ids;
 }
 
@@ -85,14 +84,13 @@ int device_choice_begin(struct device_choice *c, struct json_doc *d, const char 
 void device_choice_finish(struct device_choice *c, struct json_doc *d, const struct json *preferred)
 {
     const struct json *const lists[] = {preferred, c->available};
-    struct map left = {0};
+    SCOPED(map_release) struct map left = {0};
     for (struct json_iterator at = json_iterate(c->available); json_next(&at);)
         (void)map_put(&left, json_string(at.value), at.value);
     for (size_t i = 0; i < ARRAY_LEN(lists); i++)
         for (struct json_iterator at = json_iterate(lists[i]); json_size(c->chosen) < c->count && json_next(&at);)
             if (map_remove(&left, json_string(at.value)) != NULL)
                 json_append(c->chosen, json_copy(d, at.value));
-    map_release(&left);
 }
 
 static int paths_check(const struct json *list, struct err *reterr)
@@ -206,9 +204,8 @@ struct json *device_claim_uses(struct json_doc *d, const struct pod_container *c
         const char *claim = entry == NULL ? NULL : claim_name_of(p, entry);
         if (claim == NULL || *claim == '\0')
             continue;
-        char *status = mem_printf("claim:%s%s%s", name, *request == '\0' ? "" : "/", request);
+        SCOPED_TEXT char *status = mem_printf("claim:%s%s%s", name, *request == '\0' ? "" : "/", request);
         json_set_str(d, use_add(d, uses, claim, request), "status", status);
-        mem_free(status);
     }
     for (struct json_iterator at = json_iterate(mappings_of(p)); json_next(&at);)
         if (slice_is(json_string_at(at.value, "containerName"), c->name))
@@ -246,19 +243,17 @@ static void cdi_add(struct builder *b, struct slice name)
 /* A plugin may repeat a control device or a library for each device. The first counts. */
 static void path_add(struct builder *b, const char *list, const struct json *one)
 {
-    char *key = mem_printf("%s %s", list, device_text(one, "container_path"));
+    SCOPED_TEXT char *key = mem_printf("%s %s", list, device_text(one, "container_path"));
     if (map_put(&b->paths, slice_str(key), b) == NULL)
         json_append(json_ensure_array(b->d, b->edits, list), json_copy(b->d, one));
-    mem_free(key);
 }
 
 static void allocation_add(struct builder *b, const struct json *response)
 {
     static const char *const copied[] = {"mounts", "devices"};
     for (struct json_iterator at = json_iterate(json_get(response, "envs")); json_next(&at);) {
-        char *variable = mem_printf("%s=%s", device_text(at.value, "key"), device_text(at.value, "value"));
+        SCOPED_TEXT char *variable = mem_printf("%s=%s", device_text(at.value, "key"), device_text(at.value, "value"));
         json_append(json_ensure_array(b->d, b->edits, "env"), json_new_str(b->d, variable));
-        mem_free(variable);
     }
     for (size_t i = 0; i < ARRAY_LEN(copied); i++)
         for (struct json_iterator at = json_iterate(json_get(response, copied[i])); json_next(&at);)

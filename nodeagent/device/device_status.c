@@ -65,13 +65,13 @@ static struct json *claim_health(const struct devices *s, const struct json *cla
                                  struct json_doc *d)
 {
     struct json *status = json_new_object(d);
-    struct map seen = {0};
+    SCOPED(map_release) struct map seen = {0};
     json_set_str(d, status, "name", device_text(use, "status"));
     for (struct json_iterator at = json_iterate(json_get(claim, "devices")); json_next(&at);) {
         const char *driver = device_text(at.value, "driver_name"), *pool = device_text(at.value, "pool_name"),
                    *name = device_text(at.value, "device_name");
         const struct slice cdi = json_string(json_element(json_get(at.value, "cdi_device_ids"), 0));
-        char *id = cdi.size > 0 ? mem_slice_dup(cdi) : mem_printf("%s/%s/%s", driver, pool, name);
+        SCOPED_TEXT char *id = cdi.size > 0 ? mem_slice_dup(cdi) : mem_printf("%s/%s/%s", driver, pool, name);
         if (device_serves_request(at.value, device_text(use, "request")) &&
             map_put(&seen, slice_str(id), status) == NULL) {
             const struct dra_health health = dra_drivers_health(s->drivers, driver, pool, name);
@@ -81,9 +81,7 @@ static struct json *claim_health(const struct devices *s, const struct json *cla
             if (health.message != NULL)
                 json_set_str(d, one, "message", health.message);
         }
-        mem_free(id);
     }
-    map_release(&seen);
     return status;
 }
 

@@ -81,13 +81,12 @@ const struct dra_endpoint *dra_drivers_find(const struct dra_drivers *all, const
 static void names_write(const struct dra_drivers *all)
 {
     struct map_entry *e;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *names = json_new_array(d);
     for (size_t i = 0; (e = map_next(&all->drivers, &i)) != NULL;)
         if (((const struct driver *)e->value)->may_have_slices)
             json_append(names, json_new_str(d, e->key));
     device_names_write(all->o->root, NAMES_FILE, names, all->o->env->log);
-    json_doc_free(d);
 }
 
 /* The delay lets a driver restart without losing its slices. */
@@ -131,16 +130,14 @@ static void on_wiped(struct kube_call *call, int status, struct slice body, cons
 static void on_wipe(struct timer *t)
 {
     struct driver *d = container_of(t, struct driver, wipe);
-    char *selector = mem_printf("spec.nodeName=%s,spec.driver=%s", d->all->o->node, d->name);
-    char *path = kube_path("/apis/resource.k8s.io/v1/resourceslices?fieldSelector=%s", selector);
+    SCOPED_TEXT char *selector = mem_printf("spec.nodeName=%s,spec.driver=%s", d->all->o->node, d->name);
+    SCOPED_TEXT char *path = kube_path("/apis/resource.k8s.io/v1/resourceslices?fieldSelector=%s", selector);
     d->is_wiping = true;
     d->all->calls++;
     d->call = (struct kube_call){.done = on_wiped, .data = d};
     kube_deletion_send(
         d->all->o->client, &d->call, path,
         &(struct kube_deletion){.exception = "all slices go with their driver, which publishes them again"});
-    mem_free(selector);
-    mem_free(path);
 }
 
 /* --- health --- */
@@ -149,9 +146,8 @@ struct dra_health dra_drivers_health(const struct dra_drivers *all, const char *
                                      const char *device)
 {
     const struct driver *d = map_get(&all->drivers, slice_str(driver));
-    char *key = mem_printf("%s/%s", pool, device);
+    SCOPED_TEXT char *key = mem_printf("%s/%s", pool, device);
     const struct report *r = d == NULL ? NULL : map_get(&d->reports, slice_str(key));
-    mem_free(key);
     return r == NULL ? (struct dra_health){.state = "Unknown"} : r->health;
 }
 
@@ -215,12 +211,11 @@ static void on_health(struct grpc_query *q)
     i->has_reported = true;
     down_set(i, false);
     for (struct json_iterator at = json_iterate(json_get(q->response, "devices")); json_next(&at);) {
-        char *key =
+        SCOPED_TEXT char *key =
             mem_printf("%s/%s", device_text(at.value, "device.pool_name"), device_text(at.value, "device.device_name"));
         if (strlen(key) <= KEY_BYTES_MAX &&
             (d->reports.size < REPORTS_MAX || map_get(&d->reports, slice_str(key)) != NULL))
             report_take(d, key, at.value);
-        mem_free(key);
     }
     if (!timer_armed(&d->sweep))
         loop_timer_start(&d->all->o->env->loop, &d->sweep, SWEEP_LEAST_MS);
@@ -334,7 +329,7 @@ static void on_lost(void *arg, struct plugin *p)
 struct dra_drivers *dra_drivers_new(const struct devices_options *o, void (*changed)(void *arg), void *arg)
 {
     struct dra_drivers *all = NEW(struct dra_drivers);
-    struct json_doc *doc = json_doc_new();
+    SCOPED_DOC struct json_doc *doc = json_doc_new();
     *all = (struct dra_drivers){.o = o, .changed = changed, .arg = arg};
     for (struct json_iterator at = json_iterate(device_names_read(o->root, NAMES_FILE, doc)); json_next(&at);) {
         struct driver *d = json_type(at.value) == JSON_STRING ? driver_ensure(all, json_string(at.value).data) : NULL;
@@ -343,7 +338,6 @@ struct dra_drivers *dra_drivers_new(const struct devices_options *o, void (*chan
         d->may_have_slices = true; /* it may have gone while no agent ran */
         wipe_plan(d);
     }
-    json_doc_free(doc);
     plugin_registry_add(o->registry,
                         &(struct plugin_type){.name = "DRAPlugin", .found = on_found, .lost = on_lost, .arg = all});
     return all;

@@ -128,7 +128,7 @@ static int choice_begin(struct device_task *t, bool with_leaving)
     const struct devices *d = t->devices;
     const struct json *record;
     const char *uid;
-    struct map taken = {0};
+    SCOPED(map_release) struct map taken = {0};
     for (size_t i = 0; (record = device_records_next(&d->records, &i, &uid)) != NULL;) {
         if (!with_leaving && d->o.is_leaving(d->o.arg, uid))
             continue;
@@ -139,11 +139,9 @@ static int choice_begin(struct device_task *t, bool with_leaving)
         }
     }
     t->choice.count = (size_t)device_count_wanted(container_of_item(t), slice_str(resource_of(t)));
-    const int rv =
-        device_choice_begin(&t->choice, t->doc, resource_of(t), plugin_of(t)->healthy, &taken,
-                            device_reusable(t->doc, container_of_item(t), resource_of(t), assignments_of(t)), &t->why);
-    map_release(&taken);
-    return rv;
+    return device_choice_begin(&t->choice, t->doc, resource_of(t), plugin_of(t)->healthy, &taken,
+                               device_reusable(t->doc, container_of_item(t), resource_of(t), assignments_of(t)),
+                               &t->why);
 }
 
 static int choice_keep(struct device_task *t, const struct json *ids)

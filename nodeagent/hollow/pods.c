@@ -48,7 +48,7 @@ static bool is_marked_unready(struct slice conditions)
     if (conditions.size == 0 || memmem(conditions.data, conditions.size, "False", strlen("False")) == NULL)
         return false;
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list = NULL;
     unsigned matches = 0;
     (void)json_parse(d, conditions, &list, NULL); /* the informer has parsed it */
@@ -56,7 +56,6 @@ static bool is_marked_unready(struct slice conditions)
         const bool is_true = slice_is(json_string_at(i.value, "status"), "True");
         matches += slice_is(json_string_at(i.value, "type"), is_true ? "ContainersReady" : "Ready");
     }
-    json_doc_free(d);
     return matches == 2;
 }
 
@@ -205,7 +204,7 @@ static void put_first_status(struct json_doc *d, struct json *status, const stru
 void hollow_running(struct slice kept, const char *address, const char *node_address, int64_t now_us, struct buf *out)
 {
     char now[TIME_TEXT_MAX];
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *pod = NULL, *patch = json_new_object(d), *status = json_ensure_object(d, patch, "status");
     int code = json_parse(d, kept, &pod, NULL);
     ASSERT(code == 0); /* the informer has parsed it */
@@ -217,7 +216,6 @@ void hollow_running(struct slice kept, const char *address, const char *node_add
     else
         put_first_status(d, status, pod, address, node_address, now);
     json_print(patch, out);
-    json_doc_free(d);
 }
 
 /* --- driver --- */
@@ -259,7 +257,7 @@ static void let_go(struct pod_call *c, const struct object *o, const char *path)
 static void run(struct pod_call *c, const struct object *o, struct hollow_node *n, const char *path)
 {
     char address[16], *status = mem_printf("%s/status", path);
-    struct buf patch = {0};
+    SCOPED(buf_release) struct buf patch = {0};
     if (o->ip.size > 0 && o->ip.size < sizeof address)
         (void)snprintf(address, sizeof address, "%.*s", SLICE_ARGS(o->ip));
     else if (!hollow_address_take(n, address))
@@ -267,7 +265,6 @@ static void run(struct pod_call *c, const struct object *o, struct hollow_node *
     c->repeats = o->running;
     hollow_running(bytes_slice(o->json), address, n->address, clock_wall_ms(&c->pods->env->clock) * 1000, &patch);
     kube_patch(c->pods->client, &c->call, status, KUBE_PATCH_STRATEGIC, buf_slice(&patch));
-    buf_release(&patch);
     mem_free(status);
 }
 
@@ -293,14 +290,14 @@ static void work(void *arg, struct slice key)
         return;
     }
     struct pod_call *c = NEW(struct pod_call);
-    char *path = kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(o->namespace), SLICE_ARGS(o->name));
+    SCOPED_TEXT char *path =
+        kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(o->namespace), SLICE_ARGS(o->name));
     *c = (struct pod_call){.call = {.done = done, .data = c, .as_node = n->user}, .pods = p, .key = mem_slice_dup(key)};
     list_push_back(&p->calls, &c->link);
     if (o->deleting)
         let_go(c, o, path);
     else
         run(c, o, n, path);
-    mem_free(path);
 }
 
 static void changed(void *arg, struct object *old, struct object *new)

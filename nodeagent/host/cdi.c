@@ -149,11 +149,10 @@ static int object_check(const struct member *members, struct json *object, struc
 
 static int spec_parse(struct json_doc *d, struct slice text, struct json **ret, struct err *reterr)
 {
-    struct buf converted = {0};
+    SCOPED(buf_release) struct buf converted = {0};
     int rv = json_parse(d, text, ret, NULL);
     if (rv < 0 && (rv = yaml_to_json(text, &converted, reterr)) == 0)
         rv = json_parse(d, buf_slice(&converted), ret, reterr);
-    buf_release(&converted);
     return rv < 0 ? rv : object_check(spec_members, *ret, reterr);
 }
 
@@ -182,7 +181,7 @@ static void devices_add(struct cdi_search *s, const char *file, const struct jso
     for (struct json_iterator at = json_iterate(json_get(spec, "devices")); json_next(&at);) {
         const struct json *given = json_get(at.value, "name");
         const struct slice own = json_type(given) == JSON_NUMBER ? json_number_text(given) : json_string(given);
-        char *name = mem_printf("%.*s=%.*s", SLICE_ARGS(json_string_at(spec, "kind")), SLICE_ARGS(own));
+        SCOPED_TEXT char *name = mem_printf("%.*s=%.*s", SLICE_ARGS(json_string_at(spec, "kind")), SLICE_ARGS(own));
         struct match *m = map_get(&s->wanted, slice_str(name));
         if (m != NULL && m->file != NULL && m->priority == priority) {
             m->conflicts = true;
@@ -197,20 +196,18 @@ static void devices_add(struct cdi_search *s, const char *file, const struct jso
                                 .common = common,
                                 .priority = priority};
         }
-        mem_free(name);
     }
 }
 
 void cdi_search_add(struct cdi_search *s, const char *file, struct slice text, int priority)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *spec = NULL;
     struct err err;
     if (spec_parse(d, text, &spec, &err) == 0)
         devices_add(s, file, spec, priority);
     else if (mentions_wanted_kind(s, text))
         (void)err_set(&s->problem, ERR_INVALID, "%s is invalid: %s", file, err.message);
-    json_doc_free(d);
 }
 
 static void edits_append(struct json_doc *d, struct json *all, const struct json *edits)
@@ -226,7 +223,7 @@ static void edits_append(struct json_doc *d, struct json *all, const struct json
 
 int cdi_search_result(struct cdi_search *s, struct json **ret, struct err *reterr)
 {
-    struct buf missing = {0};
+    SCOPED(buf_release) struct buf missing = {0};
     struct map_entry *e;
     ASSERT(s->doc != NULL);
     struct json *all = json_new_object(s->doc);
@@ -242,7 +239,6 @@ int cdi_search_result(struct cdi_search *s, struct json **ret, struct err *reter
     const int rv = missing.size == 0 ? 0
                                      : err_set(reterr, ERR_NOT_FOUND, "unresolvable CDI devices %.200s%s%s",
                                                missing.data, s->problem.code == 0 ? "" : ": ", s->problem.message);
-    buf_release(&missing);
     if (rv == 0)
         *ret = all;
     return rv;

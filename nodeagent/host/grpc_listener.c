@@ -51,7 +51,7 @@ static void on_called(struct grpc_serving *g)
 static void on_message(struct grpc_serving *g, struct slice message)
 {
     const struct call *c = container_of(g, struct call, grpc);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *request = NULL, *response = json_new_object(d);
     struct err err = {0};
     int rv = protobuf_read(d, c->handler->method->request, message, &request, &err);
@@ -63,7 +63,6 @@ static void on_message(struct grpc_serving *g, struct slice message)
         grpc_message_end(g, mark);
     }
     grpc_finish(g, rv == 0 ? GRPC_OK : GRPC_UNKNOWN, slice_str(err.message));
-    json_doc_free(d);
 }
 
 static void on_sent_all(struct grpc_serving *g) { grpc_finish(g, GRPC_INTERNAL, SLICE("the request has no message")); }
@@ -148,7 +147,7 @@ static void on_listener_closed(struct net_listener *net)
 int grpc_listener_new(const struct grpc_listener_options *o, struct grpc_listener **ret, struct err *reterr)
 {
     struct grpc_listener *l = NEW(struct grpc_listener);
-    char *address = mem_printf("unix:%s/%s", o->directory, o->file);
+    SCOPED_TEXT char *address = mem_printf("unix:%s/%s", o->directory, o->file);
     *l = (struct grpc_listener){.env = o->env,
                                 .handlers = o->handlers,
                                 .arg = o->arg,
@@ -159,7 +158,6 @@ int grpc_listener_new(const struct grpc_listener_options *o, struct grpc_listene
     int rv = host_mkdirs(o->directory, DIRECTORY_MODE, reterr);
     if (rv == 0)
         rv = net_listen(&o->env->net, &l->net, &(struct net_listen_options){.address = address}, reterr);
-    mem_free(address);
     if (rv < 0)
         mem_free(l);
     else

@@ -7,7 +7,7 @@
 static void on_message(struct grpc_call *c, struct slice message)
 {
     struct grpc_query *a = c->data;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct err err;
     if (protobuf_read(d, a->method->response, message, &a->response, &err) == 0) {
         a->on_message(a);
@@ -15,13 +15,12 @@ static void on_message(struct grpc_call *c, struct slice message)
         a->malformed = mem_dup(&err, sizeof err);
         grpc_call_cancel(c);
     }
-    json_doc_free(d);
 }
 
 static void on_done(struct grpc_call *c, int status, const struct err *why)
 {
     struct grpc_query *a = c->data;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct err err;
     int rv = status;
     a->response = NULL;
@@ -39,7 +38,6 @@ static void on_done(struct grpc_call *c, int status, const struct err *why)
     mem_free(a->address);
     mem_free(a->malformed);
     a->done(a, rv, why); /* may start another call */
-    json_doc_free(d);
 }
 
 void grpc_query_start(struct env *env, struct grpc_query *a, const char *socket, const struct grpc_method *method,

@@ -54,24 +54,19 @@ static const char whole_profile[] =
 
 int host_apparmor_find(const char *name)
 {
-    struct buf text = {0};
-    char *start = mem_printf("%s (", name);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *start = mem_printf("%s (", name);
     int rv = host_read_file(LOADED, 0, LOADED_BYTES_MAX, &text, NULL) == 0 ? ERR_NOT_FOUND : ERR_UNAVAILABLE;
     for (struct slice rest = buf_slice(&text); rest.size > 0 && rv == ERR_NOT_FOUND;)
         rv = slice_has_prefix(slice_cut(&rest, '\n'), slice_str(start)) ? 0 : rv;
 
-    mem_free(start);
-    buf_release(&text);
     return rv;
 }
 
 static bool is_current(struct slice profile)
 {
-    struct buf text = {0};
-    const bool is =
-        host_read_file(LOADED_TEXT, 0, profile.size + 1, &text, NULL) == 0 && slice_equal(buf_slice(&text), profile);
-    buf_release(&text);
-    return is;
+    SCOPED(buf_release) struct buf text = {0};
+    return host_read_file(LOADED_TEXT, 0, profile.size + 1, &text, NULL) == 0 && slice_equal(buf_slice(&text), profile);
 }
 
 static void parser_become(int input) __attribute__((noreturn));

@@ -74,13 +74,12 @@ static int loop_open(int number)
 {
     char *path SCOPED_TEXT = mem_printf("/dev/loop%d", number);
     char *numbers SCOPED_TEXT = mem_printf("/sys/block/loop%d/dev", number);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (access(path, F_OK) != 0 && host_read_file(numbers, 0, 32, &text, NULL) == 0 && text.size > 0) {
         char *colon;
         const unsigned first = (unsigned)strtoul(text.data, &colon, 10);
         (void)mknod(path, S_IFBLK | 0600, makedev(first, (unsigned)strtoul(colon + 1, NULL, 10))); /* open reports it */
     }
-    buf_release(&text);
     return open(path, O_RDWR | O_CLOEXEC);
 }
 

@@ -21,16 +21,14 @@ struct scan {
 static void on_file(void *arg, const char *name)
 {
     struct scan *s = arg;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct stat st;
-    char *path = mem_printf("%s/%s", directories[s->priority], name);
+    SCOPED_TEXT char *path = mem_printf("%s/%s", directories[s->priority], name);
     const bool is_spec =
         slice_has_suffix(slice_str(name), SLICE(".json")) || slice_has_suffix(slice_str(name), SLICE(".yaml"));
     if (is_spec && stat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size <= SPEC_BYTES_MAX &&
         host_read_file(path, 0, SPEC_BYTES_MAX, &text, NULL) == 0)
         cdi_search_add(&s->search, path, buf_slice(&text), s->priority);
-    buf_release(&text);
-    mem_free(path);
 }
 
 int host_cdi_main(int argc, char **argv)

@@ -46,19 +46,16 @@ static bool is_same_file(const char *a, const char *b)
 
 static bool is_bound(const char *root, const struct directory *d)
 {
-    char *own = mem_printf("%s/%s", root, d->own);
-    const bool is = is_same_file(own, d->there);
-    mem_free(own);
-    return is;
+    SCOPED_TEXT char *own = mem_printf("%s/%s", root, d->own);
+    return is_same_file(own, d->there);
 }
 
 static int own_make(const char *root, const struct directory *parts, size_t count, struct err *reterr)
 {
     int rv = 0;
     for (size_t i = 0; i < count && rv == 0; i++) {
-        char *own = mem_printf("%s/%s", root, parts[i].own);
+        SCOPED_TEXT char *own = mem_printf("%s/%s", root, parts[i].own);
         rv = host_mkdirs(own, parts[i].mode, reterr);
-        mem_free(own);
     }
     return rv;
 }
@@ -79,11 +76,10 @@ static int bind_each(const char *root, const struct directory *parts, size_t cou
     for (size_t i = 0; i < count && rv == 0; i++) {
         if (is_bound(root, &parts[i]))
             continue;
-        char *own = mem_printf("%s/%s", root, parts[i].own);
+        SCOPED_TEXT char *own = mem_printf("%s/%s", root, parts[i].own);
         rv = host_mkdirs(parts[i].there, parts[i].mode, reterr);
         if (rv == 0)
             rv = bind_shared(own, parts[i].there, reterr);
-        mem_free(own);
     }
     return rv;
 }
@@ -113,21 +109,19 @@ static int kubelet_share(const char *root, struct err *reterr)
 {
     if (host_mount_is_shared(HOST_KUBELET))
         return 0;
-    char *marker = mem_printf("%s/" SELF_BOUND, root);
+    SCOPED_TEXT char *marker = mem_printf("%s/" SELF_BOUND, root);
     int rv = host_write_file(marker, (struct slice){0}, 0644, reterr);
-    mem_free(marker);
     return rv < 0 ? rv : bind_shared(HOST_KUBELET, HOST_KUBELET, reterr);
 }
 
 static int machine_kubelet_keep(const char *root, struct err *reterr)
 {
-    char *path = mem_printf("%s/" MACHINE_KUBELET, root);
+    SCOPED_TEXT char *path = mem_printf("%s/" MACHINE_KUBELET, root);
     int rv = host_mkdirs(path, 0755, reterr);
     if (rv == 0 &&
         (mount(HOST_KUBELET, path, NULL, MS_BIND, NULL) != 0 || mount("none", path, NULL, MS_PRIVATE, NULL) != 0 ||
          mount("none", path, NULL, MS_BIND | MS_REMOUNT | MS_RDONLY, NULL) != 0))
         rv = err_set_errno(reterr, errno, "mount %s at %s", HOST_KUBELET, path);
-    mem_free(path);
     return rv;
 }
 
@@ -196,7 +190,7 @@ int host_leave_main(int argc, char **argv)
     if (argc != 2)
         return 2;
     const char *root = argv[1];
-    char *marker = mem_printf("%s/" SELF_BOUND, root), *kept = mem_printf("%s/" MACHINE_KUBELET, root);
+    SCOPED_TEXT char *marker = mem_printf("%s/" SELF_BOUND, root), *kept = mem_printf("%s/" MACHINE_KUBELET, root);
     host_slices_leave(root);
     host_netns_sweep(root, (struct slice){0});
     (void)unbind_each(root, log_parts, ARRAY_LEN(log_parts));
@@ -208,7 +202,5 @@ int host_leave_main(int argc, char **argv)
             (void)host_unmount_top(HOST_KUBELET); /* a mount of the directory on itself does no harm */
         (void)rmdir(HOST_KUBELET);                /* it stays if it has the administrator's files */
     }
-    mem_free(marker);
-    mem_free(kept);
     return 0;
 }

@@ -89,11 +89,10 @@ static bool format_or_repair(const char *device, const char *type, bool read_onl
         (void)fprintf(stderr, "%s has no file system, and a read-only volume is not formatted\n", device);
         return false;
     }
-    char *program = mem_printf("mkfs.%s", type);
+    SCOPED_TEXT char *program = mem_printf("mkfs.%s", type);
     const bool is_ext = strncmp(type, "ext", 3) == 0; /* a volume has no blocks that are reserved for root */
     const int made = is_ext ? run((const char *[]){program, "-q", "-F", "-m0", device, NULL})
                             : run((const char *[]){program, device, NULL});
-    mem_free(program);
     return made == 0;
 }
 

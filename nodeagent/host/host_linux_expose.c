@@ -211,7 +211,7 @@ int host_expose(const char *pod_directory, int sandbox, struct err *reterr)
                                .pod_directory = pod_directory,
                                .sandbox = sandbox,
                                .node_mounts = node_mounts};
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     int rv = node_mounts < 0 ? node_mounts : memory_mount(&e, reterr);
     if (rv == 0)
         rv = host_list_read(pod_directory, HOST_EXPOSED, LIST_BYTES_MAX, d, &list, reterr);
@@ -220,7 +220,6 @@ int host_expose(const char *pod_directory, int sandbox, struct err *reterr)
         const int exposed = volume_expose(&e, at.value, reterr);
         rv = exposed < 0 ? exposed : rv;
     }
-    json_doc_free(d);
     return rv;
 }
 

@@ -66,14 +66,13 @@ static int overwrite(const char *path, struct slice content, struct err *reterr)
 
 static void keep_last_lines(struct cleaning *c, const char *path, uint64_t size_bytes)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const int rv = host_read_file(path, size_bytes - LOG_KEPT_BYTES, LOG_KEPT_BYTES, &text, &c->err);
     struct slice lines = buf_slice(&text);
     (void)slice_cut(&lines, '\n'); /* the first line is incomplete */
 
     check(c, rv < 0 ? rv : overwrite(path, lines, &c->err));
     c->trimmed_bytes += size_bytes - lines.size;
-    buf_release(&text);
 }
 
 /* A log that has just been rotated has its last lines in N.log.1. */

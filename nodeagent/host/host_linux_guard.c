@@ -18,13 +18,11 @@
 
 static off_t byte_of(const char *helper, const char *key)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_printf(&text, "%s %s", helper, key);
     host_mounts_above(key, &text);
 
-    const off_t byte = (off_t)(hash_bytes(buf_slice(&text)) >> 2);
-    buf_release(&text);
-    return byte;
+    return (off_t)(hash_bytes(buf_slice(&text)) >> 2);
 }
 
 /* A full disk may refuse the file. The helper then runs without a lock, because it may be the one that frees space. */

@@ -67,9 +67,8 @@ static int log_remove(const char *path, struct err *reterr)
 {
     int rv = host_remove_tree(path, reterr);
     for (int i = 1; rv == 0 && i < LOGS_FILES_MAX; i++) {
-        char *rotated = mem_printf("%s.%d", path, i);
+        SCOPED_TEXT char *rotated = mem_printf("%s.%d", path, i);
         rv = host_remove_tree(rotated, reterr);
-        mem_free(rotated);
     }
     return rv;
 }

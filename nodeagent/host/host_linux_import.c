@@ -109,19 +109,16 @@ int host_blob_store(const char *directory, const char *path, bool is_own, const 
     if (from < 0)
         return from;
     struct host_blob blob = {.size_bytes = (uint64_t)st.st_size, .compression = compression_of(from)};
-    char *blobs = mem_printf("%s/blobs/sha256", layout), *fresh = mem_printf("%s/new", blobs);
+    SCOPED_TEXT char *blobs = mem_printf("%s/blobs/sha256", layout), *fresh = mem_printf("%s/new", blobs);
     int rv = host_mkdirs(blobs, 0755, reterr);
     if (rv == 0)
         rv = blob_publish(from, is_own, fresh, &blob, reterr);
-    char *final = mem_printf("%s/%s", blobs, blob.digest + strlen("sha256:"));
+    SCOPED_TEXT char *final = mem_printf("%s/%s", blobs, blob.digest + strlen("sha256:"));
     if (rv == 0)
         rv = host_rename(fresh, final, reterr);
     (void)unlink(fresh); /* rename keeps it if both names are links to one file */
     if (rv == 0)
         *ret = blob;
-    mem_free(blobs);
-    mem_free(fresh);
-    mem_free(final);
     return rv;
 }
 
@@ -150,7 +147,7 @@ int host_program_run(const char *const *argv, struct buf *out, struct err *reter
         captured_read(output, out);
     if (status == 0)
         return 0;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct slice last = SLICE("the program failed without a message");
     captured_read(errors, &text);
     for (struct slice rest = buf_slice(&text); rest.size > 0;) {
@@ -158,6 +155,5 @@ int host_program_run(const char *const *argv, struct buf *out, struct err *reter
         last = line.size > 0 ? line : last;
     }
     (void)err_set(reterr, ERR_IO, "%.*s", (int)MIN(last.size, (size_t)400), last.data);
-    buf_release(&text);
     return ERR_IO;
 }

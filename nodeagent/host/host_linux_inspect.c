@@ -69,8 +69,8 @@ static void options_put(struct json_doc *d, struct json *o, const char *path, co
 
 static void describe(const char *path, const struct stat *st, char **names)
 {
-    struct buf text = {0};
-    struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *o = json_new_object(d);
     json_set_str(d, o, "type", type_of(st->st_mode));
     json_set_int(d, o, "mode", st->st_mode & 07777);
@@ -88,8 +88,6 @@ static void describe(const char *path, const struct stat *st, char **names)
     options_put(d, o, path, st); /* last, because it changes the mount namespace */
     json_print(o, &text);
     (void)puts(text.data);
-    buf_release(&text);
-    json_doc_free(d);
 }
 
 int host_inspect_main(int argc, char **argv)

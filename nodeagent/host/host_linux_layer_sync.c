@@ -20,12 +20,11 @@ int host_layer_mark_unsynced(const char *directory, struct err *reterr)
     SCOPED_FD const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return err_set_errno(reterr, errno, "open %s", directory);
-    struct buf boot = {0};
+    SCOPED(buf_release) struct buf boot = {0};
     int rv = host_read_file(BOOT_ID_FILE, 0, BOOT_ID_MAX, &boot, reterr);
     /* The attribute must reach the disk before the rename that publishes the layer. */
     if (rv == 0 && (fsetxattr(fd, HOST_UNSYNCED_ATTRIBUTE, boot.data, boot.size, 0) != 0 || fsync(fd) != 0))
         rv = err_set_errno(reterr, errno, "mark %s as not synced", directory);
-    buf_release(&boot);
     return rv;
 }
 

@@ -50,7 +50,7 @@ static int secrets_mount(const char *path, struct err *reterr)
 
 int host_memory_open(const char *directory, struct err *reterr)
 {
-    char *shm = mem_printf("%s/" HOST_MEMORY_SHM, directory);
+    SCOPED_TEXT char *shm = mem_printf("%s/" HOST_MEMORY_SHM, directory);
     int rv = host_mkdirs(directory, 0700, reterr);
     if (rv == 0)
         rv = secrets_mount(directory, reterr);
@@ -58,7 +58,6 @@ int host_memory_open(const char *directory, struct err *reterr)
         rv = host_mkdirs(shm, 01777, reterr);
     if (rv == 0)
         rv = memory_mount(shm, MS_NOSUID | MS_NODEV | MS_NOEXEC, "mode=1777,size=64m", reterr);
-    mem_free(shm);
     return rv;
 }
 
@@ -79,12 +78,10 @@ static bool is_memory(const char *path)
 {
     struct statfs fs = {0};
     struct stat here, above;
-    char *parent = mem_printf("%s/..", path);
+    SCOPED_TEXT char *parent = mem_printf("%s/..", path);
     const uint32_t type = statfs(path, &fs) == 0 ? (uint32_t)fs.f_type : 0;
-    bool is = (type == TMPFS_MAGIC || type == RAMFS_MAGIC || type == HUGETLBFS_MAGIC) && stat(path, &here) == 0 &&
-              stat(parent, &above) == 0 && here.st_dev != above.st_dev;
-    mem_free(parent);
-    return is;
+    return (type == TMPFS_MAGIC || type == RAMFS_MAGIC || type == HUGETLBFS_MAGIC) && stat(path, &here) == 0 &&
+           stat(parent, &above) == 0 && here.st_dev != above.st_dev;
 }
 
 int host_memory_here(const char *directory) { return is_memory(directory) ? (int)getpid() : 0; }
@@ -124,12 +121,11 @@ static int volume_mount(const struct json *volume, struct err *reterr)
 
 int host_memory_volumes_mount(const char *directory, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list = NULL;
     int rv = host_list_read(directory, HOST_MEMORY, LIST_BYTES_MAX, d, &list, reterr);
     struct json_iterator at = json_iterate(list);
     while (rv == 0 && json_next(&at))
         rv = volume_mount(at.value, reterr);
-    json_doc_free(d);
     return rv;
 }

@@ -30,10 +30,8 @@ static int mounts_try(struct err *reterr)
 bool host_is_mount_point(const char *path)
 {
     struct stat here, above;
-    char *parent = mem_printf("%s/..", path);
-    bool is = stat(path, &here) == 0 && stat(parent, &above) == 0 && here.st_dev != above.st_dev;
-    mem_free(parent);
-    return is;
+    SCOPED_TEXT char *parent = mem_printf("%s/..", path);
+    return stat(path, &here) == 0 && stat(parent, &above) == 0 && here.st_dev != above.st_dev;
 }
 
 enum host_entry host_entry_at(const char *path)
@@ -71,10 +69,9 @@ int host_mount_main(int argc, char **argv)
     }
     if (host_is_mount_point(target))
         return 0;
-    char *program = mem_printf("mount.%s", argv[2]);
+    SCOPED_TEXT char *program = mem_printf("mount.%s", argv[2]);
     const char *command[] = {program, argv[3], target, "-o", argv[4], NULL};
     (void)execvp(program, (char *const *)command);
     (void)fprintf(stderr, "cannot run %s: is it installed? (%s)\n", program, strerror(errno));
-    mem_free(program);
     return 1;
 }

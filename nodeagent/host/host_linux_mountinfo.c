@@ -34,11 +34,9 @@ static struct slice mount_find(const char *path, struct buf *table)
 
 bool host_mount_is_shared(const char *path)
 {
-    struct buf table = {0};
+    SCOPED(buf_release) struct buf table = {0};
     const struct slice line = mount_find(path, &table);
-    const bool is = line.size > 0 && memmem(line.data, line.size, " shared:", strlen(" shared:")) != NULL;
-    buf_release(&table);
-    return is;
+    return line.size > 0 && memmem(line.data, line.size, " shared:", strlen(" shared:")) != NULL;
 }
 
 bool host_mount_is_read_only(const char *path, struct buf *table)
@@ -73,11 +71,10 @@ void host_mount_describe(const char *path, const struct stat *same, struct json_
     if (same != NULL && (stat(path, &st) != 0 || st.st_dev != same->st_dev || st.st_ino != same->st_ino))
         return;
 
-    struct buf table = {0};
+    SCOPED(buf_release) struct buf table = {0};
     json_set_int(d, o, "restrictions", json_int_at(o, "restrictions", 0) | host_restrictions(path, &table));
     json_set_bool(d, o, "readOnly", host_mount_is_read_only(path, &table));
     json_set_bool(d, o, "readOnlyFilesystem", host_filesystem_is_read_only(path, &table));
-    buf_release(&table);
 }
 
 /* Returns the line's device and the directory on it that is mounted, such as "98:0 /". */
@@ -101,7 +98,7 @@ static bool is_on_disk(struct slice line, struct slice source)
  * earlier ones, such as the host's own or a driver's source, and those of other volumes. */
 bool host_volume_other_mount(const char *ending, struct buf *out)
 {
-    struct buf table = {0};
+    SCOPED(buf_release) struct buf table = {0};
     struct slice staged = {0}, candidates = {0}, target = {0};
     bool is_disk = false;
     (void)host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &table, NULL); /* then there is none */
@@ -121,6 +118,5 @@ bool host_volume_other_mount(const char *ending, struct buf *out)
                 (is_disk || memmem(target.data, target.size, IN_VOLUME_PATHS, strlen(IN_VOLUME_PATHS)) == NULL);
     if (found)
         buf_append_slice(out, target);
-    buf_release(&table);
     return found;
 }

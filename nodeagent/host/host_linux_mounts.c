@@ -29,11 +29,9 @@
 /* Detects systemd-shutdown, which sends TERM to the remaining processes and waits 90 s for them. */
 static bool machine_ends(void)
 {
-    struct buf name = {0};
-    bool ends = host_read_file("/proc/1/comm", 0, 32, &name, NULL) == 0 &&
-                slice_has_prefix(buf_slice(&name), slice_str("systemd-shutdow"));
-    buf_release(&name);
-    return ends;
+    SCOPED(buf_release) struct buf name = {0};
+    return host_read_file("/proc/1/comm", 0, 32, &name, NULL) == 0 &&
+           slice_has_prefix(buf_slice(&name), slice_str("systemd-shutdow"));
 }
 
 /* `nodeagent mounts-of ROOT` */
@@ -51,20 +49,17 @@ int host_mounts_main(int argc, char **argv)
 
 static int holder_find(const char *file, const char *root)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int pid = host_read_file(file, 0, 32, &text, NULL) == 0 && text.size > 0 ? (int)strtol(text.data, NULL, 10) : 0;
-    char *argument = pid > 0 ? host_process_argument(pid, HOLDER) : NULL;
+    SCOPED_TEXT char *argument = pid > 0 ? host_process_argument(pid, HOLDER) : NULL;
     bool is_ours = argument != NULL && strcmp(argument, root) == 0;
-    mem_free(argument);
-    buf_release(&text);
     return is_ours ? pid : 0;
 }
 
 char *host_mounts_run_directory(const char *root)
 {
-    char *file = mem_printf("%s/mounts.pid", root);
+    SCOPED_TEXT char *file = mem_printf("%s/mounts.pid", root);
     char *inside = mem_printf("/proc/%d/root%s/run", holder_find(file, root), root);
-    mem_free(file);
     if (access(inside, F_OK) == 0)
         return inside;
 
@@ -126,16 +121,14 @@ static bool is_within(const char *inner, const char *outer)
 
 void host_mounts_above(const char *path, struct buf *out)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     (void)host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &text, NULL); /* then there are none */
     for (struct slice rest = buf_slice(&text); rest.size > 0;) {
         const struct slice line = slice_cut(&rest, '\n');
-        char *target = target_of(line);
+        SCOPED_TEXT char *target = target_of(line);
         if (is_within(path, target))
             buf_printf(out, " %ld", strtol(line.data, NULL, 10));
-        mem_free(target);
     }
-    buf_release(&text);
 }
 
 /* mountinfo has no symbolic links, but the node's directory may be behind one. The caller frees the result. */
@@ -143,11 +136,8 @@ static char *with_real_parent(const char *path)
 {
     char real[PATH_MAX];
     const char *name = strrchr(path, '/');
-    char *parent = mem_slice_dup(slice_of(path, name == NULL ? 0 : (size_t)(name - path)));
-    char *result = realpath(parent, real) == NULL ? mem_strdup(path) : mem_printf("%s%s", real, name);
-
-    mem_free(parent);
-    return result;
+    SCOPED_TEXT char *parent = mem_slice_dup(slice_of(path, name == NULL ? 0 : (size_t)(name - path)));
+    return realpath(parent, real) == NULL ? mem_strdup(path) : mem_printf("%s%s", real, name);
 }
 
 /* Whether no other of the `targets`, each of which ends with a NUL, is above it. */
@@ -162,27 +152,23 @@ static bool is_outermost(const char *target, struct slice targets)
 /* An inner mount point may be a directory of the host, so only the outermost ones are removed. */
 int host_unmount_below(const char *given, struct err *reterr)
 {
-    struct buf text = {0}, targets = {0};
-    char *path = with_real_parent(given);
+    SCOPED(buf_release) struct buf text = {0}, targets = {0};
+    SCOPED_TEXT char *path = with_real_parent(given);
     const bool only_below = slice_has_suffix(slice_str(path), SLICE("/"));
     int rv = host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &text, reterr);
     if (rv == 0 && text.size >= MOUNTS_BYTES_MAX)
         rv = err_set(reterr, ERR_UNAVAILABLE, "the node has too many mounts to find those of %s", path);
 
     for (struct slice rest = buf_slice(&text); rv == 0 && rest.size > 0;) {
-        char *target = target_of(slice_cut(&rest, '\n'));
+        SCOPED_TEXT char *target = target_of(slice_cut(&rest, '\n'));
         if (only_below ? slice_has_prefix(slice_str(target), slice_str(path)) : is_within(target, path))
             buf_append_slice(&targets, slice_of(target, strlen(target) + 1));
-        mem_free(target);
     }
 
     for (size_t at = 0; rv == 0 && at < targets.size; at += strlen(targets.data + at) + 1)
         if (is_outermost(targets.data + at, buf_slice(&targets)))
             rv = host_detach(targets.data + at, reterr);
 
-    mem_free(path);
-    buf_release(&targets);
-    buf_release(&text);
     return rv;
 }
 
@@ -236,7 +222,7 @@ static int host_namespace_export(struct err *reterr)
 
 int host_mounts_enter(const char *root, struct err *reterr)
 {
-    char *file = mem_printf("%s/mounts.pid", root);
+    SCOPED_TEXT char *file = mem_printf("%s/mounts.pid", root);
     const int pid = holder_find(file, root);
     int rv = host_namespace_export(reterr);
     if (rv == 0 && has_machine())
@@ -251,7 +237,6 @@ int host_mounts_enter(const char *root, struct err *reterr)
         rv = host_backing_disk_mount(root, reterr);
     if (rv == 0 && pid == 0)
         rv = holder_start(file, root, reterr);
-    mem_free(file);
     return rv;
 }
 

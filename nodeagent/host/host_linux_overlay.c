@@ -20,12 +20,10 @@ static char *lower_names(const char *layers_directory, const char *layers, const
     struct slice rest = slice_str(layers);
     for (size_t i = 0; rest.size > 0; i++) {
         struct slice layer = slice_cut(&rest, ':');
-        char *to = mem_printf("%s/%.*s", layers_directory, SLICE_ARGS(layer)),
-             *name = mem_printf("%s/%zu", directory, i);
+        SCOPED_TEXT char *to = mem_printf("%s/%.*s", layers_directory, SLICE_ARGS(layer)),
+                         *name = mem_printf("%s/%zu", directory, i);
         int rv = symlink(to, name);
         int number = errno;
-        mem_free(to);
-        mem_free(name);
         if (rv != 0) {
             buf_release(&names);
             errno = number;
@@ -71,21 +69,19 @@ static int image_mount(const struct json *entry, const char *directory, const ch
         return err_set(reterr, ERR_CORRUPT, HOST_IMAGES ".json has an invalid format");
     if (*layers == '\0') /* an image without files */
         return host_mkdirs(path, 0755, reterr);
-    char *names = mem_printf("%s/" HOST_IMAGES "/%s", directory, name);
+    SCOPED_TEXT char *names = mem_printf("%s/" HOST_IMAGES "/%s", directory, name);
     int rv = host_overlay_mount(
         &(struct host_overlay){.layers_folder = layers_directory, .layers = layers, .names = names, .root = path});
-    mem_free(names);
     return rv == 0 ? 0 : err_set_errno(reterr, -rv, "mount the image of volume %s", name);
 }
 
 int host_images_mount(const char *directory, const char *layers_directory, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list = NULL;
     int rv = host_list_read(directory, HOST_IMAGES, LIST_BYTES_MAX, d, &list, reterr);
     struct json_iterator at = json_iterate(list);
     while (rv == 0 && json_next(&at))
         rv = image_mount(at.value, directory, layers_directory, reterr);
-    json_doc_free(d);
     return rv;
 }

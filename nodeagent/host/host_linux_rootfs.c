@@ -165,7 +165,7 @@ static int subpaths_restrict(struct rootfs *r, struct json *config, struct err *
 /* Writes through the link config.json, which points into the pod's tmpfs because the file holds the environment. */
 static int config_complete(struct rootfs *r, struct json *user, bool is_listed, struct err *reterr)
 {
-    struct buf target = {0};
+    SCOPED(buf_release) struct buf target = {0};
     struct json *config = NULL;
     const char *link = arena_printf(&r->arena, "%s/config.json", r->directory);
     int rv = host_read_link(link, &target) == 0 ? 0 : err_set(reterr, ERR_CORRUPT, "%s is not a symbolic link", link);
@@ -180,20 +180,17 @@ static int config_complete(struct rootfs *r, struct json *user, bool is_listed, 
             home_default(r, config);
         rv = host_json_write(target.data, config, 0600, reterr);
     }
-    buf_release(&target);
     return rv;
 }
 
 static int user_report(struct rootfs *r, const struct json *user, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_printf(&text, "{\"uid\":%lld,\"gid\":%lld,\"supplementalGroups\":", (long long)json_int_at(user, "uid", 0),
                (long long)json_int_at(user, "gid", 0));
     json_print(json_get(user, "additionalGids"), &text);
     buf_append_char(&text, '}');
-    int rv = host_write_file(arena_printf(&r->arena, "%s/" HOST_USER, r->directory), buf_slice(&text), 0640, reterr);
-    buf_release(&text);
-    return rv;
+    return host_write_file(arena_printf(&r->arena, "%s/" HOST_USER, r->directory), buf_slice(&text), 0640, reterr);
 }
 
 static int user_set(struct rootfs *r, struct err *reterr)

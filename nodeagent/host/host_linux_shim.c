@@ -222,16 +222,14 @@ static int runtime_run(struct shim *s, const char *const *arguments, const int s
 /* The runtime's own words, last line last, on one line. */
 static char *runtime_words(void)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     (void)host_read_file("runtime.log", 0, RUNTIME_LOG_MAX, &text, NULL); /* absent: it said nothing */
     while (text.size > 0 && (text.data[text.size - 1] == '\n' || text.data[text.size - 1] == ' '))
         text.data[--text.size] = '\0';
     for (size_t i = 0; i < text.size; i++)
         if (text.data[i] == '\n')
             text.data[i] = ' ';
-    char *words = mem_strdup(text.size > 0 ? text.data : "no message");
-    buf_release(&text);
-    return words;
+    return mem_strdup(text.size > 0 ? text.data : "no message");
 }
 
 /* The layers as the pod's users see them. */
@@ -296,11 +294,10 @@ static int namespace_enter(struct shim *s)
 
 static int pid_read(struct shim *s)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     char *path SCOPED_TEXT = mem_printf("%s/pid", s->folder);
     int rv = host_read_file(path, 0, 32, &text, NULL);
     s->pid = rv == 0 && text.size > 0 ? (pid_t)strtol(text.data, NULL, 10) : 0;
-    buf_release(&text);
     s->pidfd = s->pid > 0 ? (int)syscall(SYS_pidfd_open, s->pid, 0) : -1;
     return s->pidfd >= 0 ? 0 : -1;
 }
@@ -382,12 +379,11 @@ static int root_seal(const struct shim *s)
 /* Hooks start in the bundle and read its configuration. With a user namespace they cannot enter FOLDER, so the stage is the bundle. */
 static const char *bundle_of(const struct shim *s)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *config = NULL;
     const bool is_staged = s->users > 0 && host_json_read("config.json", CONFIG_BYTES_MAX, d, &config, NULL) == 0 && json_get(config, "hooks") != NULL &&
                            host_json_write(HOST_STAGE "/config.json", config, 0400, NULL) == 0 &&
                            host_give_user(HOST_STAGE "/config.json", s->users, NULL) == 0;
-    json_doc_free(d);
     return is_staged ? HOST_STAGE : s->folder;
 }
 
@@ -450,13 +446,12 @@ static unsigned long oom_kills(const struct shim *s)
     bool v2 = host_cgroup_version() == 2;
     char *path SCOPED_TEXT = mem_printf(v2 ? "/sys/fs/cgroup/%s/memory.events" : "/sys/fs/cgroup/memory/%s/memory.oom_control",
                                          s->cgroup);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     unsigned long count = 0;
     if (host_read_file(path, 0, 4096, &text, NULL) == 0 && text.size > 0) {
         const char *at = strstr(text.data, "oom_kill ");
         count = at == NULL ? 0 : strtoul(at + strlen("oom_kill "), NULL, 10);
     }
-    buf_release(&text);
     return count;
 }
 

@@ -171,12 +171,11 @@ int host_slice_stop(const char *cgroup, struct err *reterr)
 
 void host_slices_leave(const char *root)
 {
-    struct buf cgroup = {0};
+    SCOPED(buf_release) struct buf cgroup = {0};
     char *file SCOPED_TEXT = mem_printf("%s/" HOST_SLICE_FILE, root);
     if (host_read_file(file, 0, PATH_MAX, &cgroup, NULL) == 0 && cgroup.size > 0 && host_is_slice(cgroup.data)) {
         host_cgroup_kill(cgroup.data);
         (void)host_slice_stop(cgroup.data, NULL); /* an empty slice ends with the next boot */
         host_cgroup_remove(cgroup.data);
     }
-    buf_release(&cgroup);
 }

@@ -34,7 +34,7 @@ static char *target_of(const struct snapshots *s, const char *volume)
 static void snapshot_remove(void *arg, const char *volume)
 {
     struct snapshots *s = arg;
-    struct buf snapshotter = {0};
+    SCOPED(buf_release) struct buf snapshotter = {0};
     char *record SCOPED_TEXT = mem_printf("%s/%s", s->records, volume), *target SCOPED_TEXT = target_of(s, volume);
     int rv = host_read_file(record, 0, SNAPSHOTTER_BYTES_MAX, &snapshotter, &s->err);
     if (rv == 0 && snapshotter.size > 0)
@@ -42,7 +42,6 @@ static void snapshot_remove(void *arg, const char *volume)
     if (rv == 0)
         rv = host_remove_empty(record, &s->err);
     s->status = MIN(s->status, rv);
-    buf_release(&snapshotter);
 }
 
 /* ctr protects the snapshot from containerd's garbage collection for one day. The label does so without a limit. */

@@ -109,7 +109,7 @@ static int make_directory(int parent, const char *name, mode_t mode)
  * may point upward. */
 static int reach(int root, const char *root_path, const char *path, mode_t mode)
 {
-    char *copy = mem_strdup(path);
+    SCOPED_TEXT char *copy = mem_strdup(path);
     int at = fcntl(root, F_DUPFD_CLOEXEC, 0);
     if (at < 0)
         at = -errno;
@@ -125,7 +125,6 @@ static int reach(int root, const char *root_path, const char *path, mode_t mode)
         *end = after;
         end += after == '/';
     }
-    mem_free(copy);
     return at;
 }
 
@@ -377,10 +376,10 @@ static int parts_seal(const char *targets, const struct json *list, struct err *
 
 int host_subpaths_mount(const char *directory, int machine_mounts, int node_mounts, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list = NULL;
     char *options_file SCOPED_TEXT = mem_printf("%s/" HOST_SUBPATH_OPTIONS ".json", directory);
-    char *targets = mem_printf("%s/" HOST_SUBPATHS, directory);
+    SCOPED_TEXT char *targets = mem_printf("%s/" HOST_SUBPATHS, directory);
     int rv = host_list_read(directory, HOST_SUBPATHS, HOST_SUBPATHS_BYTES_MAX, d, &list, reterr);
     if (rv == 0 && list != NULL)
         rv = targets_make(targets, list, reterr);
@@ -391,7 +390,7 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
                    *root = json_string(json_get(at.value, "root")).data;
         const char *path = json_string(json_get(at.value, "path")).data;
         const char *expression = json_string(json_get(at.value, "expression")).data;
-        char *target = mem_printf("%s/" HOST_SUBPATHS "/%zu", directory, i);
+        SCOPED_TEXT char *target = mem_printf("%s/" HOST_SUBPATHS "/%zu", directory, i);
         bool shared = json_bool_at(at.value, "shared", false);
         int mounts = root != NULL && is_of_node(root) ? node_mounts : machine_mounts;
         if (volume == NULL || root == NULL || path == NULL)
@@ -402,7 +401,6 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
         else if ((rv = bind_below(d, at.value, mounts, target, by_target, reterr)) < 0)
             (void)err_wrap(reterr, rv, "failed to prepare %s%s%svolume %s", *path == '\0' ? "" : "subPath ",
                            expression != NULL ? expression : path, *path == '\0' ? "" : " of ", volume);
-        mem_free(target);
     }
     if (rv == 0)
         rv = mount_points_make(directory, d, reterr);
@@ -410,7 +408,5 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
         rv = parts_seal(targets, list, reterr);
     if (rv == 0 && json_size(by_target) > 0)
         rv = host_json_write(options_file, by_target, 0640, reterr);
-    mem_free(targets);
-    json_doc_free(d);
     return rv;
 }

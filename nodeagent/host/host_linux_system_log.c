@@ -59,7 +59,7 @@ static bool file_print(int fd, uint64_t left)
 static void entry_print(int directory, const char *name)
 {
     struct stat st;
-    struct buf line = {0};
+    SCOPED(buf_release) struct buf line = {0};
     const char *slash = fstatat(directory, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode) ? "/" : "";
     buf_append_str(&line, "<a href=\"");
     http_percent_encode(slice_str(name), &line);
@@ -70,7 +70,6 @@ static void entry_print(int directory, const char *name)
         else
             buf_append_char(&line, *c);
     (void)printf("%s%s</a>\n", line.data, slash);
-    buf_release(&line);
 }
 
 static int names_order(const void *a, const void *b) { return strcmp(*(char *const *)a, *(char *const *)b); }

@@ -36,7 +36,7 @@ static int directories_make(const char *directory, struct err *reterr)
 /* The runtime checks that the program exists, but never runs it. */
 static int bundle_write(const char *cgroup, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     char *absolute SCOPED_TEXT = mem_printf("/%s", cgroup);
     buf_append_str(&text, "{\"ociVersion\":\"1.0.2\",\"root\":{\"path\":\"rootfs\"},"
                           "\"process\":{\"cwd\":\"/\",\"args\":[\"/program\"],\"user\":{\"uid\":0,\"gid\":0}},"
@@ -48,7 +48,6 @@ static int bundle_write(const char *cgroup, struct err *reterr)
     buf_append_str(&text, "}}");
 
     const int rv = host_write_file("./config.json", buf_slice(&text), 0600, reterr);
-    buf_release(&text);
     return rv < 0 ? rv : host_write_file("./lower/program", SLICE("\n"), 0755, reterr);
 }
 
@@ -87,12 +86,10 @@ static int runtime_try(const char *runtime, const char *verb, const char *option
     if (status == 0)
         return 0;
 
-    struct buf output = {0};
+    SCOPED(buf_release) struct buf output = {0};
     (void)host_read_file("output", 0, OUTPUT_BYTES_MAX, &output, NULL); /* it may have printed nothing */
-    const int rv = err_set(reterr, WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL ? ERR_CANCELED : ERR_IO,
-                           "%s %s: %s", runtime, verb, output.size > 0 ? output.data : "no message");
-    buf_release(&output);
-    return rv;
+    return err_set(reterr, WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL ? ERR_CANCELED : ERR_IO, "%s %s: %s",
+                   runtime, verb, output.size > 0 ? output.data : "no message");
 }
 
 static int container_try(const char *directory, const char *runtime, const char *cgroup, struct err *reterr)

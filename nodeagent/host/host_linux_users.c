@@ -71,7 +71,7 @@ int host_users_open(int64_t base, struct err *reterr)
 int64_t host_users_of(int pid)
 {
     char path[64];
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     long long inner = 0, base = 0;
     (void)snprintf(path, sizeof path, "/proc/%d/uid_map", pid); /* fits */
     if (host_read_file(path, 0, 4096, &text, NULL) < 0 ||
@@ -79,7 +79,6 @@ int64_t host_users_of(int pid)
         /* The kernel writes it. NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion) */
         || sscanf(text.data, "%lld %lld", &inner, &base) != 2)
         base = 0;
-    buf_release(&text);
     return base;
 }
 
@@ -122,10 +121,11 @@ int host_users_map(const char *from, const char *to, int users, struct err *rete
 /* Opens all sources first, because the staging mount may hide one of them. */
 int host_users_stage(const char *directory, int users, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list = NULL;
     size_t count = 0;
-    char *file = mem_printf("%s/" HOST_STAGED ".json", directory), *root = mem_printf("%s/rootfs", directory);
+    SCOPED_TEXT char *file = mem_printf("%s/" HOST_STAGED ".json", directory),
+                     *root = mem_printf("%s/rootfs", directory);
     int rv = host_list_read(directory, HOST_STAGED, LIST_BYTES_MAX, d, &list, reterr);
     int *trees = mem_alloc((json_size(list) + 1) * sizeof *trees);
     if (rv == 0 && (rv = tree_get(root, -1, reterr)) >= 0)
@@ -143,17 +143,13 @@ int host_users_stage(const char *directory, int users, struct err *reterr)
                  ? 0
                  : err_set_errno(reterr, errno, "mount at " HOST_STAGE);
     for (size_t i = 0; i < count; i++) {
-        char *target = i == 0 ? mem_strdup(HOST_STAGE "/rootfs") : mem_printf(HOST_STAGE "/%zu", i - 1);
+        SCOPED_TEXT char *target = i == 0 ? mem_strdup(HOST_STAGE "/rootfs") : mem_printf(HOST_STAGE "/%zu", i - 1);
         if (rv == 0)
             rv = tree_put(trees[i], target, reterr);
         else
             (void)close(trees[i]);
-        mem_free(target);
     }
     mem_free(trees);
-    mem_free(file);
-    mem_free(root);
-    json_doc_free(d);
     return rv;
 }
 

@@ -167,7 +167,7 @@ int host_volumes_main(int argc, char **argv)
     if (argc != 2)
         return 2;
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     (void)fd_read_all(STDIN_FILENO, REQUEST_BYTES_MAX, &input); /* a part is not JSON */
     int rv = json_parse(d, buf_slice(&input), &request, &err);
     if (rv == 0)
@@ -178,6 +178,5 @@ int host_volumes_main(int argc, char **argv)
 
     buf_release(&input);
     buf_release(&output);
-    json_doc_free(d);
     return rv < 0;
 }

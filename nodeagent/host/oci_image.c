@@ -97,7 +97,7 @@ static void id_add(struct buf *ids, int64_t id)
 static struct json *groups_build(const struct oci_user_query *q, const struct entry *user, int64_t gid,
                                  struct json_doc *d)
 {
-    struct buf ids = {0};
+    SCOPED(buf_release) struct buf ids = {0};
     struct slice file = q->strict || user->name.size == 0 ? (struct slice){0} : q->group_file;
     id_add(&ids, gid);
     for (struct entry group; entry_next(&file, &group);)
@@ -113,7 +113,6 @@ static struct json *groups_build(const struct oci_user_query *q, const struct en
     for (size_t i = 0; i < count && json_size(list) <= OCI_GROUPS_MAX; i++)
         if (i == 0 || sorted[i] != sorted[i - 1])
             json_append(list, json_new_int(d, sorted[i]));
-    buf_release(&ids);
     return list;
 }
 

@@ -156,7 +156,7 @@ void plugin_decide(struct plugin *p, const char *refusal)
     struct entry *e = container_of(p, struct entry, plugin);
     if (e->registry->close.begun)
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *request = json_new_object(d);
     if (refusal != NULL) {
         (void)err_set(&e->why, ERR_INVALID, "%s", refusal);
@@ -166,7 +166,6 @@ void plugin_decide(struct plugin *p, const char *refusal)
     json_set_str(d, request, "error", e->why.message);
     move(e, NOTIFY);
     query(e, &plugin_status, request);
-    json_doc_free(d);
 }
 
 /* --- scanning the directory --- */
@@ -193,7 +192,7 @@ static void see(void *arg, const char *file)
     const struct listing *l = arg;
     struct plugin_registry *r = l->registry;
     struct host_stat st = {0};
-    char *path = mem_printf("%s/%s", l->directory, file);
+    SCOPED_TEXT char *path = mem_printf("%s/%s", l->directory, file);
     const bool is_socket = file[0] != '.' && host_stat(path, &st) == 0 && st.is_socket;
     struct entry *e = is_socket ? entry_find(r, path, &st) : NULL;
     if (is_socket && e == NULL) {
@@ -204,7 +203,6 @@ static void see(void *arg, const char *file)
     }
     if (st.is_folder && l->depth < DEPTH_MAX)
         (void)host_list(path, see, &(struct listing){r, path, l->depth + 1}, NULL); /* it may have just gone */
-    mem_free(path);
     if (e != NULL)
         e->seen = true;
 }

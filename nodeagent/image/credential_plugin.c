@@ -219,11 +219,10 @@ int credential_plugin_identity(const struct json *provider, const struct json *a
     if (uid.size == 0 || ret->token.size == 0)
         return err_set(reterr, ERR_UNAVAILABLE, "failed to get service account%s: %s", uid.size == 0 ? "" : " token",
                        error.size == 0 ? "it was not fetched" : error.data);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_append_slice(&text, caches_by_token(provider) ? ret->token : uid);
     json_print(ret->annotations, &text);
     tls_sha256_text(buf_slice(&text), ret->key);
-    buf_release(&text);
     return 0;
 }
 

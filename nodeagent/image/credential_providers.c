@@ -62,9 +62,8 @@ static const struct cached *cache_get(const struct credential_query *q)
 {
     const uint64_t now_ms = clock_monotonic_ms(&q->env->clock);
     for (enum credential_scope scope = 0; scope < CREDENTIAL_SCOPES; scope++) {
-        char *key = cache_key(q, scope);
+        SCOPED_TEXT char *key = cache_key(q, scope);
         const struct cached *c = map_get(&q->providers->cache, slice_str(key));
-        mem_free(key);
         if (c != NULL && c->until_ms > now_ms)
             return c;
     }
@@ -74,13 +73,12 @@ static const struct cached *cache_get(const struct credential_query *q)
 static void cache_put(const struct credential_query *q, const struct credential_response *r)
 {
     struct cached *c = NEW(struct cached);
-    char *key = cache_key(q, r->scope);
+    SCOPED_TEXT char *key = cache_key(q, r->scope);
     c->until_ms = clock_monotonic_ms(&q->env->clock) + (uint64_t)r->cache_ms;
     c->doc = json_doc_new();
     c->auth = json_copy(c->doc, r->auth);
     cache_trim(q->providers, CREDENTIAL_CACHE_MAX - 1);
     cached_free(map_put(&q->providers->cache, slice_str(key), c));
-    mem_free(key);
 }
 
 /* --- a query --- */
@@ -133,7 +131,7 @@ static int response_of(const struct credential_query *q, const struct proc_exit 
 static void on_exit_of_plugin(struct proc_run *run, int status, const struct proc_exit *exit)
 {
     struct credential_query *q = run->data;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct credential_response response = {0};
     struct err why = run->err;
     const int rv = status < 0 ? status : response_of(q, exit, d, &response, &why);
@@ -158,13 +156,12 @@ static void on_exit_of_plugin(struct proc_run *run, int status, const struct pro
     buf_release(&run->output);
     buf_release(&run->errors);
     arena_clear(&q->arena);
-    json_doc_free(d);
 }
 
 /* The agent's variables, overridden by the provider's. */
 static const char *const *environment_of(const struct json *provider, struct arena *arena)
 {
-    struct map variables = {0};
+    SCOPED(map_release) struct map variables = {0};
     struct map_entry *e;
     for (char **at = environ; *at != NULL; at++)
         (void)map_put(&variables, slice_of(*at, strcspn(*at, "=")), *at);
@@ -176,7 +173,6 @@ static const char *const *environment_of(const struct json *provider, struct are
     for (size_t i = 0; (e = map_next(&variables, &i)) != NULL;)
         *next++ = e->value;
     *next = NULL;
-    map_release(&variables);
     return list;
 }
 
@@ -188,7 +184,7 @@ static void plugin_run(struct credential_query *q, const struct json *provider)
     for (struct json_iterator i = json_iterate(args); json_next(&i);)
         *next++ = json_string(i.value).data;
     *next = NULL;
-    struct buf request = {0};
+    SCOPED(buf_release) struct buf request = {0};
     credential_plugin_request(provider, q->ref.repository, &q->identity, &request);
     q->run = (struct proc_run){.argv = argv,
                                .environment = environment_of(provider, &q->arena),
@@ -198,7 +194,6 @@ static void plugin_run(struct credential_query *q, const struct json *provider)
                                .timeout_ms = CREDENTIAL_PLUGIN_TIMEOUT_MS,
                                .done = on_exit_of_plugin,
                                .data = q};
-    buf_release(&request);
     proc_run(&q->env->proc, &q->run);
 }
 
@@ -270,9 +265,8 @@ void credential_query_explain(const struct credential_query *q, struct err *pull
         credentials_note(pull_error, q->ignored);
     if (q->failed == NULL)
         return;
-    char *note = mem_printf("the credential provider %.60s failed: see the node agent's log", q->failed);
+    SCOPED_TEXT char *note = mem_printf("the credential provider %.60s failed: see the node agent's log", q->failed);
     credentials_note(pull_error, note);
-    mem_free(note);
 }
 
 /* --- ServiceAccounts --- */
@@ -321,11 +315,10 @@ struct loading {
 
 static int file_load(struct credential_providers *p, const char *path, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int rv = text_file_read(path, &text, reterr);
     if (rv == 0 && (rv = credential_plugin_config_add(p->doc, buf_slice(&text), p->list, reterr)) != 0)
         (void)err_wrap(reterr, rv, "%s", path);
-    buf_release(&text);
     return rv;
 }
 
@@ -336,9 +329,8 @@ static void on_entry(void *arg, const char *name)
     if (l->status != 0 || ending == NULL ||
         (strcmp(ending, ".json") != 0 && strcmp(ending, ".yaml") != 0 && strcmp(ending, ".yml") != 0))
         return;
-    char *path = mem_printf("%s/%s", l->directory, name);
+    SCOPED_TEXT char *path = mem_printf("%s/%s", l->directory, name);
     l->status = file_load(l->providers, path, l->err);
-    mem_free(path);
 }
 
 static int config_load(struct credential_providers *p, const char *config, struct err *reterr)
@@ -352,10 +344,9 @@ static int config_load(struct credential_providers *p, const char *config, struc
     if (rv == 0 && json_size(p->list) == 0)
         rv = err_set(reterr, ERR_BAD_REQUEST, "%s lists no provider", config);
     for (struct json_iterator i = json_iterate(p->list); rv == 0 && json_next(&i);) {
-        char *path = mem_printf("%s/%s", p->directory, name_of(i.value));
+        SCOPED_TEXT char *path = mem_printf("%s/%s", p->directory, name_of(i.value));
         if (host_stat(path, &st) != 0 || st.is_folder || (st.mode & 0111) == 0)
             rv = err_set(reterr, ERR_BAD_REQUEST, "the plugin %s is missing or not executable", path);
-        mem_free(path);
     }
     return rv;
 }

@@ -29,10 +29,9 @@ static struct json *key_of(struct json_doc *d, struct slice text)
     struct slice path = slice_from(text, slash);
     if (slice_has_prefix(path, SLICE("/v1/")) || slice_has_prefix(path, SLICE("/v2/")))
         path = slice_from(path, 3);
-    char *key = mem_printf("%.*s%.*s", (int)slash, text.data, path.size > 1 ? (int)path.size : 0, path.data);
-    struct json *value = json_new_str(d, key);
-    mem_free(key);
-    return value;
+    SCOPED_TEXT char *key =
+        mem_printf("%.*s%.*s", (int)slash, text.data, path.size > 1 ? (int)path.size : 0, path.data);
+    return json_new_str(d, key);
 }
 
 /* Go's decoder ignores the case of keys, and some tools write "Username". */
@@ -53,7 +52,7 @@ static struct json *login_of(struct json_doc *d, const struct json *entry)
                                           {"identitytoken", "identity_token"},
                                           {"registrytoken", "registry_token"}};
     struct json *login = json_new_object(d);
-    struct buf auth = {0}, text = {0};
+    SCOPED(buf_release) struct buf auth = {0}, text = {0};
     for (size_t i = 0; i < ARRAY_LEN(keys); i++)
         if (json_string(field_of(entry, keys[i][0])).size > 0)
             json_set_string(d, login, keys[i][1], json_string(field_of(entry, keys[i][0])));
@@ -70,8 +69,6 @@ static struct json *login_of(struct json_doc *d, const struct json *entry)
     }
     if (json_get(login, "identity_token") != NULL && json_string(json_get(login, "password")).size == 0)
         (void)json_remove(login, "username"); /* containerd would ignore the token */
-    buf_release(&auth);
-    buf_release(&text);
     return login;
 }
 
@@ -131,7 +128,7 @@ static bool secrets_add(struct json_doc *d, struct json *entries, const struct p
 {
     struct work_budget budget = pod_data_budget(fetched);
     struct arena arena = {0};
-    struct map seen = {0};
+    SCOPED(map_release) struct map seen = {0};
     for (size_t i = 0; i < p->pull_secret_count && !budget.exceeded; i++) {
         if (map_put(&seen, slice_str(p->pull_secrets[i]), entries) != NULL)
             continue;
@@ -144,14 +141,13 @@ static bool secrets_add(struct json_doc *d, struct json *entries, const struct p
             work_budget_spend(&budget, text.size, text.size * BYTES_PER_TEXT_BYTE))
             (void)add(d, entries, text, wrapped, uid_of(r));
     }
-    map_release(&seen);
     arena_clear(&arena);
     return !budget.exceeded;
 }
 
 void credentials_build(const struct pod *p, const struct pod_data *fetched, struct slice node_file, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *keyring = json_new_object(d), *of_pod = json_new_array(d), *of_node = json_new_array(d);
     const bool too_large = fetched != NULL && !secrets_add(d, of_pod, p, fetched);
     const struct json *file = add(d, of_node, node_file, true, (struct slice){0});
@@ -167,7 +163,6 @@ void credentials_build(const struct pod *p, const struct pod_data *fetched, stru
     if (json_size(of_pod) + json_size(of_node) > 0 || json_get(keyring, "account") != NULL || helpers || invalid ||
         too_large)
         json_print(keyring, out);
-    json_doc_free(d);
 }
 
 const char *credentials_missing(const struct pod *p, const struct pod_data *fetched)
@@ -188,10 +183,8 @@ static struct json *keyring_parse(struct json_doc *d, struct slice text)
 
 bool credentials_has_node_file(struct slice keyring)
 {
-    struct json_doc *d = json_doc_new();
-    const bool has = json_size(json_get(keyring_parse(d, keyring), "node")) > 0;
-    json_doc_free(d);
-    return has;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    return json_size(json_get(keyring_parse(d, keyring), "node")) > 0;
 }
 
 const struct json *credentials_account(struct json_doc *d, struct slice keyring)
@@ -201,7 +194,7 @@ const struct json *credentials_account(struct json_doc *d, struct slice keyring)
 
 void credentials_add_provided(struct buf *keyring, const struct json *auth, bool of_account)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *k = keyring_parse(d, buf_slice(keyring));
     if (k == NULL)
         k = json_new_object(d);
@@ -209,20 +202,16 @@ void credentials_add_provided(struct buf *keyring, const struct json *auth, bool
                 of_account ? json_string_at(k, "account.uid") : (struct slice){0});
     buf_reset(keyring);
     json_print(k, keyring);
-    json_doc_free(d);
 }
 
 const char *credentials_warning(struct slice keyring)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *k = keyring_parse(d, keyring);
-    const char *warning =
-        json_bool_at(k, "tooLarge", false)  ? "the pod's imagePullSecrets are too large, so the last ones are ignored"
-        : json_bool_at(k, "invalid", false) ? "the node's config.json is not valid JSON and is ignored"
-        : json_bool_at(k, "helpers", false) ? "credHelpers and credsStore in the node's config.json are ignored"
-                                            : NULL;
-    json_doc_free(d);
-    return warning;
+    return json_bool_at(k, "tooLarge", false) ? "the pod's imagePullSecrets are too large, so the last ones are ignored"
+           : json_bool_at(k, "invalid", false) ? "the node's config.json is not valid JSON and is ignored"
+           : json_bool_at(k, "helpers", false) ? "credHelpers and credsStore in the node's config.json are ignored"
+                                               : NULL;
 }
 
 void credentials_note(struct err *pull_error, const char *note)
@@ -241,10 +230,8 @@ bool credentials_match(struct slice pattern, const char *repository)
     struct slice globs = slice_cut(&key_port, ':'), labels = slice_cut(&port, ':');
     bool same = slice_equal(key_port, port) && (key.size == 0 || slice_has_prefix(target, key));
     while (same && globs.size > 0 && labels.size > 0) {
-        char *glob = mem_slice_dup(slice_cut(&globs, '.')), *label = mem_slice_dup(slice_cut(&labels, '.'));
+        SCOPED_TEXT char *glob = mem_slice_dup(slice_cut(&globs, '.')), *label = mem_slice_dup(slice_cut(&labels, '.'));
         same = strcmp(glob, label) == 0 || fnmatch(glob, label, 0) == 0; /* an IPv6 address is no glob */
-        mem_free(glob);
-        mem_free(label);
     }
     return same && globs.size == 0 && labels.size == 0;
 }
@@ -307,11 +294,10 @@ struct json *credentials_lookup(struct json_doc *d, struct slice keyring, const 
 /* The hash finds the same login in another Secret, and the UID a Secret whose password was rotated. */
 static void proofs_add(struct json_doc *d, struct json *proofs, const struct json *entry)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     char hash[TLS_SHA256_TEXT];
     json_print(json_get(entry, "login"), &text);
     tls_sha256_text(buf_slice(&text), hash);
-    buf_release(&text);
     json_append(proofs, json_new_str(d, hash));
     if (json_string_at(entry, "source").size > 0)
         json_append(proofs, json_copy(d, json_get(entry, "source")));
@@ -355,10 +341,9 @@ struct json *credentials_proofs_of(struct json_doc *d, struct slice keyring, con
 
 void credentials_basic(const struct json *login, struct buf *out)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_append_slice(&text, json_string(json_get(login, "username")));
     buf_append_char(&text, ':');
     buf_append_slice(&text, json_string(json_get(login, "password")));
     base64_append(out, buf_slice(&text));
-    buf_release(&text);
 }

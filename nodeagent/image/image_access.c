@@ -35,9 +35,8 @@ static void on_pull(void *is, UNUSED const char *name) { *(bool *)is = true; }
 static bool is_being_pulled(const char *root, const struct image_ref *ref)
 {
     bool is = false;
-    char *path = is_id(ref) ? mem_printf("%s/" DIRECTORY "/pulls", root) : pulls_path(root, ref);
+    SCOPED_TEXT char *path = is_id(ref) ? mem_printf("%s/" DIRECTORY "/pulls", root) : pulls_path(root, ref);
     const int rv = host_list(path, on_pull, &is, NULL);
-    mem_free(path);
     return is || (rv < 0 && rv != ERR_NOT_FOUND);
 }
 
@@ -56,9 +55,9 @@ static bool allows_other_name(const struct json *record, const struct image_ref 
 /* An unreadable record admits no pod. The next pull replaces it. */
 bool image_access_allows(const char *root, struct slice id, const struct image_ref *ref, struct slice keyring)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *record = NULL;
-    char *path = record_path(root, id);
+    SCOPED_TEXT char *path = record_path(root, id);
     const int rv = host_json_read(path, RECORD_BYTES_MAX, d, &record, NULL);
     const struct json *admitted = json_get(record, ref->repository);
     const bool is_open = rv == ERR_NOT_FOUND || (rv == 0 && allows_other_name(record, ref));
@@ -66,8 +65,6 @@ bool image_access_allows(const char *root, struct slice id, const struct image_r
     for (struct json_iterator at = json_iterate(allows ? NULL : credentials_proofs_held(d, keyring, ref));
          json_next(&at);)
         allows |= json_has_slice(admitted, json_string(at.value));
-    mem_free(path);
-    json_doc_free(d);
     return allows;
 }
 
@@ -96,45 +93,37 @@ static bool record_add(struct json_doc *d, struct json *record, const char *repo
 int image_access_record(const char *root, struct slice id, const struct image_ref *ref, const struct json *proofs,
                         struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *record = NULL;
-    char *directory = mem_printf("%s/" DIRECTORY, root), *path = record_path(root, id);
+    SCOPED_TEXT char *directory = mem_printf("%s/" DIRECTORY, root), *path = record_path(root, id);
     if (host_json_read(path, RECORD_BYTES_MAX, d, &record, NULL) < 0 || json_type(record) != JSON_OBJECT)
         record = json_new_object(d);
     int rv = 0;
     if (record_add(d, record, ref->repository, proofs) && (rv = host_mkdirs(directory, 0700, reterr)) == 0)
         rv = host_json_replace(path, record, 0600, FILE_WRITE_SOON, reterr);
-    mem_free(directory);
-    mem_free(path);
-    json_doc_free(d);
     return rv;
 }
 
 void image_access_forget(const char *root, struct slice id)
 {
-    char *path = record_path(root, id);
+    SCOPED_TEXT char *path = record_path(root, id);
     (void)host_remove_empty(path, NULL); /* a record that stays is still true */
-    mem_free(path);
 }
 
 int image_access_pull_begin(const char *root, const struct image_ref *ref, const char *owner, struct err *reterr)
 {
-    char *directory = pulls_path(root, ref), *path = mem_printf("%s/%s", directory, owner);
+    SCOPED_TEXT char *directory = pulls_path(root, ref), *path = mem_printf("%s/%s", directory, owner);
     int rv = host_mkdirs(directory, 0700, reterr);
     if (rv == 0)
         rv = host_write_file(path, (struct slice){0}, 0600, reterr);
-    mem_free(directory);
-    mem_free(path);
     return rv;
 }
 
 void image_access_pull_end(const char *root, const struct image_ref *ref, const char *owner)
 {
-    char *directory = pulls_path(root, ref), *path = mem_printf("%s/%s", directory, owner);
+    SCOPED_TEXT char *directory = pulls_path(root, ref), *path = mem_printf("%s/%s", directory, owner);
     (void)host_remove_empty(path, NULL);      /* what stays only causes pulls */
     (void)host_remove_empty(directory, NULL); /* it stays for other pulls */
-    mem_free(directory);
-    mem_free(path);
 }
 
 /* --- layers --- */
@@ -150,17 +139,14 @@ static char *mark_path(const char *root, const char *layer, const char *kind, st
 static bool has_mark(const char *root, const char *layer, const char *kind, struct slice name)
 {
     struct host_stat st;
-    char *path = mark_path(root, layer, kind, name);
-    const bool has = host_stat(path, &st) == 0;
-    mem_free(path);
-    return has;
+    SCOPED_TEXT char *path = mark_path(root, layer, kind, name);
+    return host_stat(path, &st) == 0;
 }
 
 static void mark_add(const char *root, const char *layer, const char *kind, struct slice name)
 {
-    char *path = mark_path(root, layer, kind, name);
+    SCOPED_TEXT char *path = mark_path(root, layer, kind, name);
     (void)host_mkdirs(path, 0700, NULL); /* without it, the layer is downloaded again */
-    mem_free(path);
 }
 
 bool image_access_allows_layer(const char *root, const char *layer, const struct image_ref *ref,

@@ -150,16 +150,14 @@ static void sweep_gone(void *arg, const char *name)
  * pulled image needs. */
 static void round_plan(struct image_collect *c, bool removes_image)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *index = NULL;
-    struct map needed = {0};
+    SCOPED(map_release) struct map needed = {0};
     const int rv = image_layout_index(c->o.layout, d, &index, NULL);
     struct slice image = removes_image ? victim(c, index, d) : (struct slice){0};
     if ((rv < 0 && !image_file_is_lost(rv)) || !image_layout_needs(c->o.layout, index, image, d, &needed)) {
         log_warn(c->o.env->log, "cannot read the index or a manifest, so no image is removed", "folder=%s",
                  c->o.layout);
-        map_release(&needed);
-        json_doc_free(d);
         return;
     }
 
@@ -177,12 +175,11 @@ static void round_plan(struct image_collect *c, bool removes_image)
                 image_access_forget(c->o.root, id);
                 image_uses_forget(&c->used, id);
             }
-            struct map own = {0};
+            SCOPED(map_release) struct map own = {0};
             struct json_iterator at = json_iterate(json_get(manifest, "layers"));
             while (json_next(&at))
                 (void)map_put(&own, json_string(json_get(at.value, "digest")), c);
             (void)host_list(c->o.layers, sweep_layer, &(struct sweep){c, &needed, &own}, NULL);
-            map_release(&own);
         }
     } else {
         (void)host_list(c->o.layers, sweep_layer, &s, NULL);
@@ -190,8 +187,6 @@ static void round_plan(struct image_collect *c, bool removes_image)
     c->blobs_unswept = false;
     (void)host_list(arena_printf(&c->arena, "%s/blobs/sha256", c->o.layout), sweep_blob, &s,
                     NULL); /* none before the first pull */
-    map_release(&needed);
-    json_doc_free(d);
 }
 
 static unsigned percent_used(const struct image_collect *c)

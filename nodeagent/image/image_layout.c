@@ -33,13 +33,12 @@ static bool has_sha256(struct slice content, const char *hex)
 /* `hex` NULL: the file is the layout's index, which has no digest. */
 static int file_read(const char *path, const char *hex, struct json_doc *d, struct json **ret, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int rv = host_read_file(path, 0, hex == NULL ? NAMES_BYTES_MAX : IMAGE_JSON_BYTES_MAX, &text, reterr);
     if (rv == 0 && hex != NULL && !has_sha256(buf_slice(&text), hex))
         rv = err_set(reterr, ERR_CORRUPT, "%s is damaged: its digest did not match", path);
     if (rv == 0 && (rv = json_parse(d, buf_slice(&text), ret, reterr)) < 0)
         rv = err_wrap(reterr, ERR_CORRUPT, "%s", path);
-    buf_release(&text);
     return rv;
 }
 
@@ -48,19 +47,16 @@ int image_layout_blob(const char *layout, struct slice digest, struct json_doc *
 {
     if (!image_digest_valid(digest))
         return err_set(reterr, ERR_CORRUPT, "image layout %s has an invalid digest: %.*s", layout, SLICE_ARGS(digest));
-    char *path = mem_printf("%s/blobs/sha256/%.*s", layout, IMAGE_DIGEST_HEX, digest.data + 7);
-    int rv = file_read(path, digest.data + 7, d, ret, reterr);
-    mem_free(path);
-    return rv;
+    SCOPED_TEXT char *path = mem_printf("%s/blobs/sha256/%.*s", layout, IMAGE_DIGEST_HEX, digest.data + 7);
+    return file_read(path, digest.data + 7, d, ret, reterr);
 }
 
 int image_layout_index(const char *layout, struct json_doc *d, struct json **ret, struct err *reterr)
 {
-    char *path = mem_printf("%s/index.json", layout);
+    SCOPED_TEXT char *path = mem_printf("%s/index.json", layout);
     int rv = file_read(path, NULL, d, ret, reterr);
     if (rv == 0 && json_type(*ret) != JSON_OBJECT)
         rv = err_set(reterr, ERR_CORRUPT, "%s is not an image index", path);
-    mem_free(path);
     return rv;
 }
 
@@ -195,19 +191,16 @@ const struct json *image_layout_find(const char *layout, const struct image_ref 
 
 int64_t image_layout_later_ms(const char *layout, const struct image_ref *ref, int64_t now_ms)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const int64_t added_ms = image_layout_added_ms(image_layout_find(layout, ref, d));
-    json_doc_free(d);
     return added_ms < now_ms || added_ms == INT64_MAX ? now_ms : added_ms + 1;
 }
 
 static int index_write(const char *layout, const struct json *index, enum file_durability durability,
                        struct err *reterr)
 {
-    char *path = mem_printf("%s/index.json", layout);
-    int rv = host_json_replace(path, index, 0644, durability, reterr);
-    mem_free(path);
-    return rv;
+    SCOPED_TEXT char *path = mem_printf("%s/index.json", layout);
+    return host_json_replace(path, index, 0644, durability, reterr);
 }
 
 /* Removes the entries that match `is_gone`, and appends `added` unless it is NULL. Creates the index if it is
@@ -215,7 +208,7 @@ static int index_write(const char *layout, const struct json *index, enum file_d
 static int index_change(const char *layout, bool (*is_gone)(const struct json *entry, const void *what),
                         const void *what, const struct json *added, enum file_durability durability, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *index = NULL, *kept = json_new_array(d);
     const int lock = host_lock(layout, reterr);
     int rv = lock < 0 ? lock : image_layout_index(layout, d, &index, reterr);
@@ -235,7 +228,6 @@ static int index_change(const char *layout, bool (*is_gone)(const struct json *e
         rv = index_write(layout, index, durability, reterr);
     }
     host_unlock(lock);
-    json_doc_free(d);
     return rv;
 }
 
@@ -261,7 +253,7 @@ int image_layout_add(const char *layout, const struct image_layout_addition *a, 
     int rv = image_ref_parse(a->name, &ref, reterr);
     if (rv < 0)
         return rv;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *entry = json_copy(d, a->entry), *annotations = json_new_object(d); /* the keys contain dots */
     json_set_str(d, annotations, NAME_KEY, a->name);
     json_set_string(d, annotations, ADDED_KEY, decimal_text(a->now_ms, now));
@@ -269,7 +261,6 @@ int image_layout_add(const char *layout, const struct image_layout_addition *a, 
         json_set_str(d, annotations, SOURCE_KEY, a->source);
     json_set(d, entry, "annotations", annotations);
     rv = index_change(layout, has_name, &ref, entry, a->durability, reterr);
-    json_doc_free(d);
     return rv;
 }
 

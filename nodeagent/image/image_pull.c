@@ -18,13 +18,12 @@ static void attempt_start(struct image_pull *p);
 static void on_finished(struct deferred *d)
 {
     struct image_pull *p = container_of(d, struct image_pull, deferred);
-    struct json_doc *doc = p->doc; /* `done` may free the pull */
+    SCOPED_DOC struct json_doc *doc = p->doc; /* `done` may free the pull */
     buf_release(&p->job);
     buf_release(&p->query.keyring);
     if (p->err.code < 0)
         credential_query_explain(&p->query, &p->err);
     p->done(p, p->err.code);
-    json_doc_free(doc);
 }
 
 /* Some codes mean an invalid name or an absent image to the caller, so no step's own code is passed on. */

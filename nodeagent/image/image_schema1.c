@@ -6,11 +6,10 @@
 
 void image_schema1_strip(struct json_doc *d, const struct json *manifest, struct buf *text)
 {
-    struct buf decoded = {0};
+    SCOPED(buf_release) struct buf decoded = {0};
     struct json *header = NULL;
     if (base64_decode(json_string_at(json_element(json_get(manifest, "signatures"), 0), "protected"), &decoded) == 0)
         (void)json_parse(d, buf_slice(&decoded), &header, NULL); /* then the whole text counts */
-    buf_release(&decoded);
 
     const int64_t length = json_int_at(header, "formatLength", 0);
     if (length > 0 && (uint64_t)length < text->size) {

@@ -48,11 +48,10 @@ static void on_name(void *arg, const char *name)
 {
     struct walk *w = arg;
     struct host_stat st;
-    char *path = mem_printf("%s/%s", w->directory, name);
+    SCOPED_TEXT char *path = mem_printf("%s/%s", w->directory, name);
     if (w->status == 0 && slice_has_suffix(slice_str(name), slice_str(w->suffix)) &&
         (host_stat(path, &st) != 0 || !st.is_folder))
         w->status = w->each(path, w->arg, w->err);
-    mem_free(path);
 }
 
 static int each_file(const char *directory, const char *suffix, int (*each)(const char *, void *, struct err *),
@@ -67,11 +66,10 @@ static int each_file(const char *directory, const char *suffix, int (*each)(cons
 
 static int rules_read(const char *path, void *rules, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int rv = file_append(path, &text, reterr);
     if (rv == 0 && (rv = registry_rules_add(rules, buf_slice(&text), reterr)) < 0)
         rv = err_wrap(reterr, rv, "%s", path);
-    buf_release(&text);
     return rv;
 }
 
@@ -107,11 +105,10 @@ static int client_append(const char *path, void *out, struct err *reterr)
     if (((struct buf *)out)->size > 0)
         return 0;
 
-    char *key = mem_printf("%.*s.key", (int)(strlen(path) - strlen(".cert")), path);
+    SCOPED_TEXT char *key = mem_printf("%.*s.key", (int)(strlen(path) - strlen(".cert")), path);
     int rv = file_append(path, out, reterr);
     if (rv == 0)
         rv = file_append(key, out, reterr);
-    mem_free(key);
     return rv;
 }
 
@@ -157,13 +154,12 @@ static void logins_read(struct search *s, const char *path)
         return;
     }
 
-    struct buf keyring = {0};
+    SCOPED(buf_release) struct buf keyring = {0};
     const bool is_bare = slice_has_suffix(slice_str(path), SLICE("/.dockercfg"));
     credentials_add_provided(&keyring, is_bare ? file : json_get(file, "auths"), false);
     const struct json *found = credentials_lookup(s->doc, buf_slice(&keyring), s->ref);
     for (struct json_iterator at = json_iterate(found); json_next(&at);)
         json_append(s->logins, json_copy(s->doc, at.value));
-    buf_release(&keyring);
 }
 
 /* Only the first file with a login counts. */

@@ -162,11 +162,11 @@ static int relocate(struct image_ref *ref, struct slice prefix, struct slice loc
     if (location.size == 0)
         return 0;
 
-    char *name = mem_printf("%.*s%s", SLICE_ARGS(location), ref->canonical + covered(prefix, ref->canonical));
+    SCOPED_TEXT char *name =
+        mem_printf("%.*s%s", SLICE_ARGS(location), ref->canonical + covered(prefix, ref->canonical));
     int rv = image_ref_parse(name, ref, NULL);
     if (rv < 0 || strcmp(ref->canonical, name) != 0) /* a short name would lead to Docker Hub */
         rv = err_set(reterr, ERR_INVALID, "registries.conf maps it to \"%s\", which is not a full image name", name);
-    mem_free(name);
     return rv;
 }
 

@@ -55,12 +55,10 @@ static struct pod_worker *worker_if_absent(const struct absent_pod *p)
 
 static bool list_lacks(struct slice body, const char *uid)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list;
-    const bool lacks = json_parse(d, body, &list, NULL) == 0 && json_type(json_get(list, "items")) == JSON_ARRAY &&
-                       !slice_is(json_string_at(json_element(json_get(list, "items"), 0), "metadata.uid"), uid);
-    json_doc_free(d);
-    return lacks;
+    return json_parse(d, body, &list, NULL) == 0 && json_type(json_get(list, "items")) == JSON_ARRAY &&
+           !slice_is(json_string_at(json_element(json_get(list, "items"), 0), "metadata.uid"), uid);
 }
 
 static void listed(struct kube_call *call, int status, struct slice body, const struct err *why)

@@ -34,23 +34,21 @@ struct cgroup_node {
 
 static int pids_limit(const char *path, int64_t pids_max, struct err *reterr)
 {
-    char *text = pids_max < 0 ? mem_strdup("max") : mem_printf("%lld", (long long)pids_max);
+    SCOPED_TEXT char *text = pids_max < 0 ? mem_strdup("max") : mem_printf("%lld", (long long)pids_max);
     const int rv = host_cgroup_write("pids", path, "pids.max", text, reterr);
-    mem_free(text);
     return pids_max < 0 ? 0 : rv; /* only a reservation needs that controller */
 }
 
 static bool group_set(struct cgroup_node *n, enum group g)
 {
     struct err err;
-    char *path = cgroup_below(n->root, names[g]);
+    SCOPED_TEXT char *path = cgroup_below(n->root, names[g]);
     int rv = cgroup_group_set(path, n->limits[g].cpu_request_milli, n->limits[g].memory_limit_bytes, &err);
     if (rv == 0 && g == GROUP_ALL)
         rv = pids_limit(path, n->pids_max, &err);
 
     if (rv < 0 && !n->is_retrying)
         log_warn(n->agent->env->log, "cannot set the limits of a cgroup", "cgroup=%s why=%s", path, err.message);
-    mem_free(path);
     return rv == 0;
 }
 
@@ -99,9 +97,8 @@ static void slices_set(struct cgroup_node *n, enum group first)
     *next++ = arena_strdup(&s->arena, slice_str(n->agent->self));
     *next++ = "slices";
     for (enum group g = first; g < GROUP_COUNT; g++, next += HOST_SLICE_ARGUMENTS) {
-        char *path = cgroup_below(n->root, names[g]);
+        SCOPED_TEXT char *path = cgroup_below(n->root, names[g]);
         cgroup_slice_arguments(path, &n->limits[g], g == GROUP_ALL ? n->pids_max : -1, next, &s->arena);
-        mem_free(path);
     }
     s->run = (struct proc_run){.argv = s->argv,
                                .stdout_fd = -1,

@@ -60,10 +60,8 @@ static char *key_of(const char *uid, enum disk_kind kind, const char *name)
 
 static struct pod_disk *disk_find(const struct disk_stats *s, const char *uid, enum disk_kind kind, const char *name)
 {
-    char *key = key_of(uid, kind, name);
-    struct pod_disk *d = map_get(&s->disks, slice_str(key));
-    mem_free(key);
-    return d;
+    SCOPED_TEXT char *key = key_of(uid, kind, name);
+    return map_get(&s->disks, slice_str(key));
 }
 
 static void disk_free(struct pod_disk *d)
@@ -83,7 +81,7 @@ static void disk_free(struct pod_disk *d)
 /* Marks the disk as present. Returns it if it is new, for the caller to describe; else NULL. */
 static struct pod_disk *disk_see(struct disk_stats *s, const struct pod *p, enum disk_kind kind, const char *name)
 {
-    char *key = key_of(p->uid, kind, name);
+    SCOPED_TEXT char *key = key_of(p->uid, kind, name);
     struct pod_disk *d = map_get(&s->disks, slice_str(key)), *made = NULL;
     if (d == NULL) {
         made = d = NEW(struct pod_disk);
@@ -93,7 +91,6 @@ static struct pod_disk *disk_see(struct disk_stats *s, const struct pod *p, enum
         (void)map_put(&s->disks, slice_str(key), d);
     }
     d->seen = s->refreshes;
-    mem_free(key);
     return made;
 }
 
@@ -358,7 +355,7 @@ void disk_stats_print_claims(const struct disk_stats *s, struct buf *out)
         {"capacity_bytes", "Capacity of the volume"}, {"available_bytes", "Bytes available in the volume"},
         {"used_bytes", "Bytes used in the volume"},   {"inodes", "Maximum number of inodes in the volume"},
         {"inodes_free", "Free inodes of the volume"}, {"inodes_used", "Used inodes of the volume"}};
-    struct map claims = {0}; /* several pods may use one PVC */
+    SCOPED(map_release) struct map claims = {0}; /* several pods may use one PVC */
     struct map_entry *e;
     for (size_t i = 0; (e = map_next(&s->disks, &i)) != NULL;) {
         struct pod_disk *d = e->value;
@@ -376,7 +373,6 @@ void disk_stats_print_claims(const struct disk_stats *s, struct buf *out)
             buf_printf(out, "kubelet_volume_stats_%s{%s} %" PRIu64 "\n", name, e->key, values[f]);
         }
     }
-    map_release(&claims);
 }
 
 /* --- life cycle --- */

@@ -76,10 +76,8 @@ static bool is_candidate(const struct pod_worker *w)
 
 static struct metric *evictions(const struct evictor *e, const char *signal)
 {
-    char *name = mem_printf("kubelet_evictions{eviction_signal=\"%s\"}", signal);
-    struct metric *m = metrics_counter(e->a->metrics, name, "Pods evicted by the node.");
-    mem_free(name);
-    return m;
+    SCOPED_TEXT char *name = mem_printf("kubelet_evictions{eviction_signal=\"%s\"}", signal);
+    return metrics_counter(e->a->metrics, name, "Pods evicted by the node.");
 }
 
 /* `t` is NULL if the pod exceeds its own limit. */
@@ -165,36 +163,27 @@ static void evict_for(struct evictor *e, const struct eviction_threshold *t, con
 
     const struct eviction_reading *r = &e->readings[t->resource];
     const enum eviction_resource kind = eviction_kind(t->resource);
-    struct buf wanted = {0}, left = {0}, used = {0}, requested = {0};
+    SCOPED(buf_release) struct buf wanted = {0}, left = {0}, used = {0}, requested = {0};
     print_amount(eviction_amount(t, r->capacity), kind, &wanted);
     print_amount(r->available, kind, &left);
     print_amount(victim->rank.used, kind, &used);
     print_amount(victim->rank.requested, kind, &requested);
-    char *why =
+    SCOPED_TEXT char *why =
         mem_printf("The node was low on resource: %s. Threshold quantity: %s, available: %s. The pod was using %s, "
                    "request is %s. ",
                    resource_names[kind], wanted.data, left.data, used.data, requested.data);
     evict(e, victim->uid, t->signal, why, t);
     e->images_gone = false;
-    mem_free(why);
-    buf_release(&wanted);
-    buf_release(&left);
-    buf_release(&used);
-    buf_release(&requested);
 }
 
 /* --- memory and process ids --- */
 
 static uint64_t process_count(const struct evictor *e, const struct pod *p)
 {
-    struct buf text = {0};
-    char *path = cgroup_path_of(agent_runtime_cgroup_root(e->a), p, NULL);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *path = cgroup_path_of(agent_runtime_cgroup_root(e->a), p, NULL);
     (void)host_cgroup_read("pids", path, "pids.current", &text, NULL); /* the pod may have just stopped */
-    const uint64_t count = text.size == 0 ? 0 : strtoull(text.data, NULL, 10);
-
-    mem_free(path);
-    buf_release(&text);
-    return count;
+    return text.size == 0 ? 0 : strtoull(text.data, NULL, 10);
 }
 
 /* A pod without a running container counts too: its volumes in memory outlast a crash. */

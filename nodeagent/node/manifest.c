@@ -21,7 +21,7 @@
 static void uid_of(const struct json *pod, const struct manifest_source *s, char ret_uid[2 * UID_BYTES + 1])
 {
     struct sha256 *hash = sha256_new();
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     uint8_t sum[SHA256_SIZE];
     json_print(pod, &text);
     sha256_add(hash, slice_str(s->where));
@@ -29,7 +29,6 @@ static void uid_of(const struct json *pod, const struct manifest_source *s, char
     sha256_add(hash, buf_slice(&text));
     sha256_end(hash, sum);
     hex_print(sum, UID_BYTES, ret_uid);
-    buf_release(&text);
 }
 
 /* A static pod tolerates all NoExecute taints, because no controller would re-create it elsewhere. */
@@ -70,13 +69,12 @@ static void default_spec(struct json_doc *d, struct json *spec)
 /* A manifest that cannot run must not replace one that does. */
 static int check_parses(const struct json *pod, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct pod *p = NULL;
     json_print(pod, &text);
 
     const int rv = pod_parse(buf_slice(&text), &p, reterr);
     pod_free(p);
-    buf_release(&text);
     return rv;
 }
 
@@ -125,21 +123,19 @@ static int complete(struct json_doc *d, struct json *pod, bool listed, const str
 
 static void deliver(const struct json *pod, const char *uid, manifest_pod_fn *each, void *arg)
 {
-    struct buf json = {0};
+    SCOPED(buf_release) struct buf json = {0};
     const struct json *meta = json_get(pod, "metadata");
-    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(json_string(json_get(meta, "namespace"))),
-                           SLICE_ARGS(json_string(json_get(meta, "name"))));
+    SCOPED_TEXT char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(json_string(json_get(meta, "namespace"))),
+                                       SLICE_ARGS(json_string(json_get(meta, "name"))));
     json_print(pod, &json);
     each(arg, key, uid, buf_slice(&json));
-    buf_release(&json);
-    mem_free(key);
 }
 
 int manifest_read(struct slice text, const struct manifest_source *s, manifest_pod_fn *each, void *arg,
                   struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct buf json = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf json = {0};
     struct json *tree = NULL, *list = json_new_array(d);
     char (*uids)[2 * UID_BYTES + 1] = NULL;
     int rv = yaml_to_json(text, &json, reterr);
@@ -157,8 +153,6 @@ int manifest_read(struct slice text, const struct manifest_source *s, manifest_p
     while (rv == 0 && json_next(&i))
         deliver(i.value, uids[i.position - 1], each, arg);
     mem_free(uids);
-    buf_release(&json);
-    json_doc_free(d);
     return rv;
 }
 
@@ -172,7 +166,7 @@ static struct json *parsed(struct json_doc *d, struct slice json)
 
 void manifest_mirror(struct slice json, const char *node, struct slice node_uid, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *pod = parsed(d, json), *meta = json_get(pod, "metadata");
     struct json *owner = json_new_object(d), *owners = json_new_array(d);
     json_set_string(d, json_get(meta, "annotations"), MANIFEST_MIRROR, json_string(json_get(meta, "uid")));
@@ -185,14 +179,12 @@ void manifest_mirror(struct slice json, const char *node, struct slice node_uid,
     json_append(owners, owner);
     json_set(d, meta, "ownerReferences", owners);
     json_print(pod, out);
-    json_doc_free(d);
 }
 
 void manifest_ended(struct slice json, int64_t now_us, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *pod = parsed(d, json);
     json_set_time(d, json_get(pod, "metadata"), "deletionTimestamp", now_us);
     json_print(pod, out);
-    json_doc_free(d);
 }

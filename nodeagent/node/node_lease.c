@@ -123,10 +123,9 @@ static void on_ended(struct kube_call *call, int status, struct slice body, cons
 
 static struct buf lease_text(const struct node_lease *l)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct buf text = {0};
     json_print(node_lease_object(d, l->o.name, l->node_uid, clock_wall_ms(&l->env->clock)), &text);
-    json_doc_free(d);
     return text;
 }
 
@@ -145,10 +144,9 @@ static void on_node_read(struct kube_call *call, int status, struct slice body, 
     if (status != 0 && status != ERR_NOT_FOUND) {
         on_ended(call, status, body, why);
     } else if (status == 0 && is_own_node(l, body)) {
-        struct buf text = lease_text(l);
+        SCOPED(buf_release) struct buf text = lease_text(l);
         call->done = on_ended;
         kube_create(l->o.client, call, LEASES, buf_slice(&text));
-        buf_release(&text);
     } else {
         l->o.lapsed(l->o.arg);
         renewal_free(r);
@@ -164,10 +162,9 @@ static void on_patched(struct kube_call *call, int status, struct slice body, co
         return;
     }
 
-    char *path = kube_path("/api/v1/nodes/%s", l->o.name);
+    SCOPED_TEXT char *path = kube_path("/api/v1/nodes/%s", l->o.name);
     call->done = on_node_read;
     kube_get(l->o.client, call, path);
-    mem_free(path);
 }
 
 static void renew(struct timer *t)
@@ -186,11 +183,9 @@ static void renew(struct timer *t)
     list_push_back(&l->renewals, &r->link);
     l->renewal_count++;
 
-    char *path = kube_path(LEASES "/%s", l->o.name);
-    struct buf text = lease_text(l);
+    SCOPED_TEXT char *path = kube_path(LEASES "/%s", l->o.name);
+    SCOPED(buf_release) struct buf text = lease_text(l);
     kube_patch(l->o.client, &r->call, path, KUBE_PATCH_MERGE, buf_slice(&text));
-    buf_release(&text);
-    mem_free(path);
 }
 
 struct node_lease *node_lease_new(const struct node_lease_options *o)

@@ -119,7 +119,7 @@ static struct pod_admission_verdict evaluate(struct pod_admission *m, const stru
 {
     const struct nodeagent *a = m->a;
     const struct pod **pods = arena_alloc(arena, (a->workers.size + 1) * sizeof(const struct pod *));
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct pod_admission_node node = {
         .object = object,
         .plugin_resources = json_get(devices_resources(a->devices, d), "capacity"),
@@ -134,20 +134,17 @@ static struct pod_admission_verdict evaluate(struct pod_admission *m, const stru
     for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
         if (is_active(m, e->value, arena))
             pods[node.pod_count++] = pod_worker_pod(e->value);
-    const struct pod_admission_verdict verdict = pod_admission_decide(p, &node, arena);
-    json_doc_free(d);
-    return verdict;
+    return pod_admission_decide(p, &node, arena);
 }
 
 static void on_node(void *arg, struct object *old, struct object *new)
 {
     struct pod_admission *m = arg;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     (void)old;
     if (new != NULL && m->a->report != NULL && !m->a->close.begun &&
         report_put_extended(d, json_new_object(d), pod_admission_node_object(m, d)))
         report_changed(m->a->report);
-    json_doc_free(d);
 }
 
 /* --- calls, one at a time --- */
@@ -196,7 +193,7 @@ static void on_node_read(struct kube_call *call, int status, struct slice body, 
 
 static void node_read(struct pod_admission *m)
 {
-    char *path = kube_path("/api/v1/nodes/%s", m->a->name);
+    SCOPED_TEXT char *path = kube_path("/api/v1/nodes/%s", m->a->name);
     LIST_FOR_EACH(at, &m->queue)
     {
         struct candidate *c = container_of(at, struct candidate, link);
@@ -206,7 +203,6 @@ static void node_read(struct pod_admission *m)
     m->calling = true;
     m->call = (struct kube_call){.done = on_node_read, .data = m};
     kube_get(m->a->client, &m->call, path);
-    mem_free(path);
 }
 
 /* After a failed write the pod moves to the end of the list, so that it blocks no other. */
@@ -229,12 +225,11 @@ static void on_status_written(struct kube_call *call, int status, struct slice b
 
 static void status_write(struct pod_admission *m, const struct candidate *c)
 {
-    char *path = kube_path("/api/v1/namespaces/%s/pods/%s/status", c->pod->namespace, c->pod->name);
+    SCOPED_TEXT char *path = kube_path("/api/v1/namespaces/%s/pods/%s/status", c->pod->namespace, c->pod->name);
     m->calling = true;
     m->writing = mem_strdup(c->pod->uid);
     m->call = (struct kube_call){.done = on_status_written, .data = m};
     kube_patch(m->a->client, &m->call, path, KUBE_PATCH_MERGE, slice_str(c->status));
-    mem_free(path);
 }
 
 /* --- verdicts --- */
@@ -293,7 +288,7 @@ static bool victims_remain(const struct pod_admission *m)
 static bool decide(struct pod_admission *m, struct candidate *c)
 {
     struct arena arena = {0};
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *node = c->state == CHECKED ? node_as_read(m, d) : pod_admission_node_object(m, d);
     const struct pod_admission_verdict v =
         node == NULL ? (struct pod_admission_verdict){0} : evaluate(m, c->pod, node, &arena);
@@ -306,7 +301,6 @@ static bool decide(struct pod_admission *m, struct candidate *c)
         c->preempts_until_ms = now_ms(m) + (uint64_t)preempt(m, c->pod, &v) + PREEMPTION_EXTRA_MS;
         move(c, PREEMPTING);
     }
-    json_doc_free(d);
     arena_clear(&arena);
     return goes_on;
 }
@@ -388,9 +382,9 @@ void pod_admission_update(struct pod_admission *m, const struct object *o, struc
 /* The pod without its spec, which is enough to reject it and to confirm its deletion. NULL: its name is invalid. */
 static struct pod *without_spec(const struct object *o)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree, *spec;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct pod *p = NULL;
 
     if (json_parse(d, bytes_slice(o->json), &tree, NULL) == 0 &&
@@ -400,8 +394,6 @@ static struct pod *without_spec(const struct object *o)
         (void)pod_parse(buf_slice(&text), &p, NULL);
     }
 
-    buf_release(&text);
-    json_doc_free(d);
     return p;
 }
 
@@ -432,14 +424,13 @@ bool pod_admission_refuse(struct pod_admission *m, const struct object *o, const
 void pod_admission_static(struct pod_admission *m, const struct pod *p)
 {
     struct arena arena = {0};
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *node = pod_admission_node_object(m, d);
     if (node != NULL && informer_synced(m->a->pods)) {
         report_put_allocatable(d, json_ensure_object(d, node, "status"), &m->a->report_options.facts);
         const struct pod_admission_verdict v = evaluate(m, p, node, &arena);
         (void)preempt(m, p, &v); /* a static pod does not wait for the victims */
     }
-    json_doc_free(d);
     arena_clear(&arena);
 }
 
@@ -448,7 +439,7 @@ void pod_admission_static(struct pod_admission *m, const struct pod *p)
 struct pod_admission *pod_admission_new(struct nodeagent *a)
 {
     struct pod_admission *m = NEW(struct pod_admission);
-    char *selector = mem_printf("metadata.name=%s", a->name);
+    SCOPED_TEXT char *selector = mem_printf("metadata.name=%s", a->name);
     const struct informer_options nodes = {
         .path = "/api/v1/nodes", .field_selector = selector, .changed = on_node, .arg = m};
     m->a = a;
@@ -456,7 +447,6 @@ struct pod_admission *pod_admission_new(struct nodeagent *a)
     list_init(&m->rejected);
     timer_init(&m->timer, on_timer);
     m->nodes = informer_new(a->client, &nodes);
-    mem_free(selector);
     return m;
 }
 

@@ -41,13 +41,11 @@ static const struct json *spec_at(const struct pod *p, const char *path)
 
 static bool tolerates_memory_pressure(const struct pod *p)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *taint = json_new_object(d);
     json_set_str(d, taint, "key", "node.kubernetes.io/memory-pressure");
     json_set_str(d, taint, "effect", "NoSchedule");
-    const bool tolerates = taint_tolerated_by(taint, spec_at(p, "tolerations")) != NULL;
-    json_doc_free(d);
-    return tolerates;
+    return taint_tolerated_by(taint, spec_at(p, "tolerations")) != NULL;
 }
 
 static bool check_pressure(struct review *r)

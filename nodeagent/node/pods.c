@@ -17,10 +17,8 @@ bool agent_is_retired(const struct nodeagent *a, const char *uid)
 
 static const struct object *object_named(const struct nodeagent *a, struct slice namespace, struct slice name)
 {
-    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
-    const struct object *o = a->close.begun ? NULL : informer_get(a->pods, slice_str(key));
-    mem_free(key);
-    return o;
+    SCOPED_TEXT char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    return a->close.begun ? NULL : informer_get(a->pods, slice_str(key));
 }
 
 static struct pod_worker *worker_add(struct nodeagent *a, const char *uid)
@@ -68,11 +66,10 @@ bool agent_worker_retire(void *arg, struct pod_worker *w)
 void agent_worker_forgotten(void *arg, struct pod_worker *w)
 {
     struct nodeagent *a = arg;
-    char *uid = mem_strdup(pod_worker_uid(w));
+    SCOPED_TEXT char *uid = mem_strdup(pod_worker_uid(w));
     worker_remove(a, w);
     cgroup_node_changed(a->cgroups);
     static_pods_ended(a->static_pods, uid);
-    mem_free(uid);
 }
 
 void agent_run(struct nodeagent *a, const char *uid, struct pod *p)

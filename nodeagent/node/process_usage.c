@@ -15,16 +15,11 @@ struct sum {
 
 static bool process_read(const char *name, struct usage_reading *ret)
 {
-    struct buf stat = {0}, status = {0};
-    char *stat_path = mem_printf("/proc/%s/stat", name), *status_path = mem_printf("/proc/%s/status", name);
-    const bool read = host_read_file(stat_path, 0, PROC_BYTES_MAX, &stat, NULL) == 0 &&
-                      host_read_file(status_path, 0, PROC_BYTES_MAX, &status, NULL) == 0 &&
-                      usage_read_process(buf_slice(&stat), buf_slice(&status), ret);
-    mem_free(stat_path);
-    mem_free(status_path);
-    buf_release(&stat);
-    buf_release(&status);
-    return read;
+    SCOPED(buf_release) struct buf stat = {0}, status = {0};
+    SCOPED_TEXT char *stat_path = mem_printf("/proc/%s/stat", name), *status_path = mem_printf("/proc/%s/status", name);
+    return host_read_file(stat_path, 0, PROC_BYTES_MAX, &stat, NULL) == 0 &&
+           host_read_file(status_path, 0, PROC_BYTES_MAX, &status, NULL) == 0 &&
+           usage_read_process(buf_slice(&stat), buf_slice(&status), ret);
 }
 
 bool process_usage_of_agent(struct usage_reading *ret) { return process_read("self", ret); }

@@ -138,10 +138,9 @@ static struct pod_worker *predecessor_of(struct static_pods *s, const char *key,
         return NULL;
 
     for (size_t i = 0; found == NULL && (e = map_next(&s->a->workers, &i)) != NULL;) {
-        char *other = orphan_key(e->value);
+        SCOPED_TEXT char *other = orphan_key(e->value);
         if (other != NULL && strcmp(other, key) == 0)
             found = e->value;
-        mem_free(other);
     }
     return found;
 }
@@ -208,11 +207,10 @@ void static_pods_ended(struct static_pods *s, const char *uid)
             begin(s, p, next, json);
             return;
         }
-        char *key = mem_strdup(p->key);
+        SCOPED_TEXT char *key = mem_strdup(p->key);
         (void)map_remove(&s->pods, slice_str(key));
         pod_release(p);
         static_pods_seen(s, key);
-        mem_free(key);
         return;
     }
 }
@@ -273,11 +271,10 @@ static int take_file(struct static_pods *s, const char *path, struct err *reterr
     if (st.size_bytes > MANIFEST_BYTES_MAX)
         return err_set(reterr, ERR_TOO_LARGE, "the manifest is larger than %d bytes", MANIFEST_BYTES_MAX);
 
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     rv = host_read_file(path, 0, MANIFEST_BYTES_MAX, &text, reterr);
     if (rv == 0)
         rv = take(s, buf_slice(&text), path, reterr);
-    buf_release(&text);
     return rv;
 }
 
@@ -290,7 +287,7 @@ static void read_file(void *arg, const char *name)
     if (*name == '.')
         return;
 
-    char *path = mem_printf("%s%s%s", s->places[s->source], *name == '\0' ? "" : "/", name);
+    SCOPED_TEXT char *path = mem_printf("%s%s%s", s->places[s->source], *name == '\0' ? "" : "/", name);
     s->file = name;
     s->file_count++;
     if (take_file(s, path, &err) != 0) {
@@ -298,15 +295,14 @@ static void read_file(void *arg, const char *name)
         keep_those_of(s, name);
         s->is_incomplete[s->source] = true;
     }
-    mem_free(path);
 }
 
 /* A directory whose file system is not mounted looks empty or missing. */
 static int check_mounted(const struct static_pods *s, struct err *reterr)
 {
-    struct buf known = {0};
-    char *link = mem_printf("%s/" MOUNT_LINK, s->a->root);
-    char *mount = s->file_count > 0 ? host_mount_root_of(s->places[DIRECTORY]) : NULL;
+    SCOPED(buf_release) struct buf known = {0};
+    SCOPED_TEXT char *link = mem_printf("%s/" MOUNT_LINK, s->a->root);
+    SCOPED_TEXT char *mount = s->file_count > 0 ? host_mount_root_of(s->places[DIRECTORY]) : NULL;
     const bool was_emptied = host_read_link(link, &known) == 0 && s->file_count == 0;
     int rv = 0;
 
@@ -318,9 +314,6 @@ static int check_mounted(const struct static_pods *s, struct err *reterr)
         rv = err_set(reterr, ERR_UNAVAILABLE, "%s is not mounted: mount it, or remove %s to stop its pods", known.data,
                      link);
 
-    mem_free(mount);
-    mem_free(link);
-    buf_release(&known);
     return rv;
 }
 
@@ -440,18 +433,16 @@ static char *file_of(const struct static_pods *s, struct slice key)
 int static_pods_post(struct static_pods *s, struct slice manifest, struct err *reterr)
 {
     const struct manifest_source source = {s->a->name, "api", "", now_us(s)};
-    char *key = NULL;
+    SCOPED_TEXT char *key = NULL;
     int rv = manifest_read(manifest, &source, note_key, &key, reterr);
     if (rv == 0 && key == NULL)
         rv = err_set(reterr, ERR_INVALID, "the manifest contains no pod");
     if (rv == 0)
         rv = host_mkdirs(s->places[SENT], 0700, reterr);
     if (rv == 0) {
-        char *path = file_of(s, slice_of(key, strlen(key) - strlen("-") - strlen(s->a->name)));
+        SCOPED_TEXT char *path = file_of(s, slice_of(key, strlen(key) - strlen("-") - strlen(s->a->name)));
         rv = host_replace_file(path, manifest, 0600, FILE_WRITE_SOON, reterr);
-        mem_free(path);
     }
-    mem_free(key);
     if (rv == 0)
         read_directory(s, SENT);
     return rv;
@@ -460,13 +451,12 @@ int static_pods_post(struct static_pods *s, struct slice manifest, struct err *r
 int static_pods_take_back(struct static_pods *s, struct slice key, struct err *reterr)
 {
     struct host_stat st;
-    char *path = file_of(s, key);
+    SCOPED_TEXT char *path = file_of(s, key);
     int rv = host_stat(path, &st);
     if (rv != 0)
         rv = err_set(reterr, ERR_NOT_FOUND, "pod %.*s was not added to this node with POST /pods", SLICE_ARGS(key));
     if (rv == 0)
         rv = host_remove_empty(path, reterr);
-    mem_free(path);
     if (rv == 0)
         read_directory(s, SENT);
     return rv;
@@ -524,34 +514,32 @@ static void on_node(struct kube_call *call, int status, struct slice body, const
     }
     struct slice namespace = slice_str(p->key);
     namespace = slice_cut(&namespace, '/');
-    char *path = kube_path("/api/v1/namespaces/%.*s/pods", SLICE_ARGS(namespace));
+    SCOPED_TEXT char *path = kube_path("/api/v1/namespaces/%.*s/pods", SLICE_ARGS(namespace));
     manifest_mirror(buf_slice(&p->json), s->a->name, json_unquoted(uid), &pod);
     m->call = (struct kube_call){.done = on_called, .data = m};
     kube_create(s->a->client, &m->call, path, buf_slice(&pod));
     buf_release(&pod);
-    mem_free(path);
 }
 
 /* A mirror pod needs the Node's UID: NodeRestriction requires the Node as its owner. */
 static void make(struct mirror *m)
 {
-    char *path = kube_path("/api/v1/nodes/%s", m->of->a->name);
+    SCOPED_TEXT char *path = kube_path("/api/v1/nodes/%s", m->of->a->name);
     m->calling = true;
     m->call = (struct kube_call){.done = on_node, .data = m};
     kube_get(m->of->a->client, &m->call, path);
-    mem_free(path);
 }
 
 /* A mirror has no containers, so it needs no grace period. The precondition protects a newer pod with its name. */
 static void unmake(struct mirror *m, const struct object *pod)
 {
-    char *path = kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name));
+    SCOPED_TEXT char *path =
+        kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name));
     const struct kube_deletion deletion = {
         .uid = pod->uid, .exception = "a mirror pod always mirrors the same static pod", .without_grace = true};
     m->calling = true;
     m->call = (struct kube_call){.done = on_called, .data = m};
     kube_deletion_send(m->of->a->client, &m->call, path, &deletion);
-    mem_free(path);
 }
 
 static void mirror_report(struct static_pods *s, const struct static_pod *p, const struct object *shown)

@@ -46,29 +46,23 @@ static bool read_cpu(const char *path, struct buf *text, uint64_t *ret_ns)
 static bool read_memory(const char *path, struct buf *text, struct usage_reading *ret)
 {
     const int version = host_cgroup_version();
-    struct buf charged = {0}, limit = {0};
+    SCOPED(buf_release) struct buf charged = {0}, limit = {0};
     buf_reset(text);
-    const bool read =
-        host_cgroup_read("memory", path, version == 2 ? "memory.current" : "memory.usage_in_bytes", &charged, NULL) ==
-            0 &&
-        host_cgroup_read("memory", path, version == 2 ? "memory.max" : "memory.limit_in_bytes", &limit, NULL) == 0 &&
-        host_cgroup_read("memory", path, "memory.stat", text, NULL) == 0 &&
-        usage_read_cgroup_memory(version, buf_slice(&charged), buf_slice(text), buf_slice(&limit), ret);
-    buf_release(&charged);
-    buf_release(&limit);
-    return read;
+    return host_cgroup_read("memory", path, version == 2 ? "memory.current" : "memory.usage_in_bytes", &charged,
+                            NULL) == 0 &&
+           host_cgroup_read("memory", path, version == 2 ? "memory.max" : "memory.limit_in_bytes", &limit, NULL) == 0 &&
+           host_cgroup_read("memory", path, "memory.stat", text, NULL) == 0 &&
+           usage_read_cgroup_memory(version, buf_slice(&charged), buf_slice(text), buf_slice(&limit), ret);
 }
 
 /* The root cgroup lacks the memory figures in some versions. */
 static bool read_node_memory(struct buf *text, struct usage_reading *ret)
 {
-    struct buf vmstat = {0};
+    SCOPED(buf_release) struct buf vmstat = {0};
     buf_reset(text);
     (void)host_read_file("/proc/vmstat", 0, PROC_BYTES_MAX, &vmstat, NULL); /* it has only the page faults */
-    const bool read = host_read_file("/proc/meminfo", 0, PROC_BYTES_MAX, text, NULL) == 0 &&
-                      usage_read_node_memory(buf_slice(text), buf_slice(&vmstat), ret);
-    buf_release(&vmstat);
-    return read;
+    return host_read_file("/proc/meminfo", 0, PROC_BYTES_MAX, text, NULL) == 0 &&
+           usage_read_node_memory(buf_slice(text), buf_slice(&vmstat), ret);
 }
 
 /* 0: not known. A pod's start is not that of its cgroup. */
@@ -78,7 +72,7 @@ static int64_t created_ms(const struct usage_entry *e) { return e->container == 
  * restart resets the cgroup. */
 static struct usage_meter *meter_of(struct stats *s, const char *path, const struct usage_entry *e, bool look)
 {
-    char *key = mem_printf("%s@%lld", path, (long long)created_ms(e));
+    SCOPED_TEXT char *key = mem_printf("%s@%lld", path, (long long)created_ms(e));
     struct meter *m = map_get(&s->meters, slice_str(key));
     if (m == NULL && look) {
         m = NEW(struct meter);
@@ -86,17 +80,14 @@ static struct usage_meter *meter_of(struct stats *s, const char *path, const str
     }
     if (m != NULL)
         m->look = s->looks;
-    mem_free(key);
     return m == NULL ? NULL : &m->usage;
 }
 
 static bool read_cgroup(const char *path, struct usage_reading *ret)
 {
-    struct buf text = {0};
-    const bool read = read_cpu(path, &text, &ret->cpu_ns) &&
-                      (*path == '\0' ? read_node_memory(&text, ret) : read_memory(path, &text, ret));
-    buf_release(&text);
-    return read;
+    SCOPED(buf_release) struct buf text = {0};
+    return read_cpu(path, &text, &ret->cpu_ns) &&
+           (*path == '\0' ? read_node_memory(&text, ret) : read_memory(path, &text, ret));
 }
 
 /* Adds an entry that has its reading to the report. With `ret` NULL it only keeps the sample for later rates. */
@@ -121,21 +112,20 @@ void stats_read_pressure(const char *path, struct usage_entry *e)
     static const char *const of_node[USAGE_RESOURCES] = {"/proc/pressure/cpu", "/proc/pressure/memory",
                                                          "/proc/pressure/io"};
     static const char *const of_cgroup[USAGE_RESOURCES] = {"cpu.pressure", "memory.pressure", "io.pressure"};
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     for (size_t i = 0; i < USAGE_RESOURCES && (*path == '\0' || host_cgroup_version() == 2); i++) {
         buf_reset(&text);
         if ((*path == '\0' ? host_read_file(of_node[i], 0, PROC_BYTES_MAX, &text, NULL)
                            : host_cgroup_read("cpu", path, of_cgroup[i], &text, NULL)) == 0)
             e->pressure[i] = usage_read_pressure(buf_slice(&text));
     }
-    buf_release(&text);
 }
 
 /* A missing file means that the kernel does not account for swap. */
 static struct usage_swap read_swap(const char *path)
 {
     const int version = host_cgroup_version();
-    struct buf used = {0}, limit = {0};
+    SCOPED(buf_release) struct buf used = {0}, limit = {0};
     struct usage_swap swap;
     if (*path == '\0') {
         (void)host_read_file("/proc/meminfo", 0, PROC_BYTES_MAX, &used, NULL);
@@ -147,8 +137,6 @@ static struct usage_swap read_swap(const char *path)
         swap = usage_read_swap(version, buf_slice(&used), buf_slice(&limit));
     }
 
-    buf_release(&used);
-    buf_release(&limit);
     return swap;
 }
 
@@ -196,9 +184,8 @@ void stats_measure_pod(struct stats *s, const struct pod_worker *w, struct usage
             continue;
         if (!has_pod_entry) {
             e.started_ms = pod_worker_start_time_ms(w);
-            char *path = cgroup_path_of(agent_runtime_cgroup_root(s->agent), p, NULL);
+            SCOPED_TEXT char *path = cgroup_path_of(agent_runtime_cgroup_root(s->agent), p, NULL);
             bool read = measure(s, path, &e, ret);
-            mem_free(path);
             if (!read)
                 return;
             has_pod_entry = true;
@@ -208,9 +195,8 @@ void stats_measure_pod(struct stats *s, const struct pod_worker *w, struct usage
                                  .uid = p->uid,
                                  .container = name,
                                  .started_ms = pod_worker_started_ms(w, name)};
-        char *path = agent_runtime_cgroup(s->agent, w, name);
+        SCOPED_TEXT char *path = agent_runtime_cgroup(s->agent, w, name);
         (void)measure(s, path, &e, ret); /* reported as scrape_error */
-        mem_free(path);
     }
 }
 
@@ -224,7 +210,7 @@ void stats_measure_system(struct stats *s, struct usage_report *ret)
     struct usage_entry agent = {.container = "kubelet", .started_ms = s->started_ms};
     struct usage_entry runtime = {.container = "runtime", .started_ms = s->booted_ms};
     struct usage_entry pods = {.container = "pods", .started_ms = s->booted_ms};
-    char *path = cgroup_below(agent_runtime_cgroup_root(s->agent), "kubepods");
+    SCOPED_TEXT char *path = cgroup_below(agent_runtime_cgroup_root(s->agent), "kubepods");
     if (process_usage_of_agent(&agent.reading))
         record(s, agent.container, &agent, ret);
     if (process_usage_of_runtime(&s->runtime, s->agent, &runtime.reading))
@@ -235,19 +221,14 @@ void stats_measure_system(struct stats *s, struct usage_report *ret)
         stats_read_pressure(path, &pods);
     if (read_cgroup(path, &pods.reading))
         record(s, path, &pods, ret);
-    mem_free(path);
 }
 
 bool stats_read_pod_memory(const struct nodeagent *a, const struct pod *p, struct usage_reading *ret)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const char *root = agent_runtime_cgroup_root(a);
-    char *path = p == NULL ? cgroup_below(root, "kubepods") : cgroup_path_of(root, p, NULL);
-    const bool read = read_memory(path, &text, ret);
-
-    mem_free(path);
-    buf_release(&text);
-    return read;
+    SCOPED_TEXT char *path = p == NULL ? cgroup_below(root, "kubepods") : cgroup_path_of(root, p, NULL);
+    return read_memory(path, &text, ret);
 }
 
 bool stats_count_processes(const char *cgroup, struct buf *text, uint64_t *ret)
@@ -297,14 +278,11 @@ static void look_begin(struct timer *t)
 
 bool stats_read_network(const struct nodeagent *a, const struct pod *p, struct buf *text)
 {
-    char *sandbox = mem_printf("%s/run/%s/sandbox", a->root, p->uid);
+    SCOPED_TEXT char *sandbox = mem_printf("%s/run/%s/sandbox", a->root, p->uid);
     const int pid = p->host_network ? 0 : runtime_oci_pid(sandbox, "pid");
-    char *path = mem_printf("/proc/%d/net/dev", pid);
+    SCOPED_TEXT char *path = mem_printf("/proc/%d/net/dev", pid);
     buf_reset(text);
-    const bool read = pid > 0 && host_read_file(path, 0, STATS_NETWORK_BYTES_MAX, text, NULL) == 0;
-    mem_free(sandbox);
-    mem_free(path);
-    return read;
+    return pid > 0 && host_read_file(path, 0, STATS_NETWORK_BYTES_MAX, text, NULL) == 0;
 }
 
 static void print_lifetime(const struct stats *s, const char *side, const struct tls *tls, struct buf *out)

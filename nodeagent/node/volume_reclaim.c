@@ -188,36 +188,32 @@ static void on_released(struct kube_call *call, int status, struct slice body, c
 /* Removes the finalizer, on condition of the resourceVersion, so that a finalizer that was added meanwhile is kept. */
 static void release_finalizer(struct volume_reclaim *r)
 {
-    char *path = kube_path("/api/v1/persistentvolumes/%s", r->name);
-    char *body = mem_printf("{\"metadata\":{\"uid\":\"%s\",\"resourceVersion\":\"%s\",\"finalizers\":null}}", r->uid,
-                            r->version);
+    SCOPED_TEXT char *path = kube_path("/api/v1/persistentvolumes/%s", r->name);
+    SCOPED_TEXT char *body = mem_printf(
+        "{\"metadata\":{\"uid\":\"%s\",\"resourceVersion\":\"%s\",\"finalizers\":null}}", r->uid, r->version);
     TRANSITION(r->state, FROM(RECLAIM_HELPING), RECLAIM_RELEASING);
     r->call = (struct kube_call){.done = on_released, .data = r};
     kube_patch(r->client, &r->call, path, KUBE_PATCH_MERGE, slice_str(body));
-    mem_free(path);
-    mem_free(body);
 }
 
 /* See VOLUMES_MADE. A leftover marker is harmless, because no other volume gets the name. */
 static void unmark(const struct volume_reclaim *r, const char *name)
 {
-    char *mark = mem_printf("%s/%s", r->made, name);
+    SCOPED_TEXT char *mark = mem_printf("%s/%s", r->made, name);
     (void)host_remove_tree(mark, NULL);
-    mem_free(mark);
 }
 
 static void on_helper_exited(struct proc_run *run, int status, const struct proc_exit *exit)
 {
     struct volume_reclaim *r = run->data;
-    struct buf output = run->output;
+    SCOPED(buf_release) struct buf output = run->output;
     const bool succeeded = status == 0 && exit->code == 0 && exit->signal == 0;
     if (!succeeded && !r->close.begun) {
         struct slice rest = buf_slice(&run->errors), line = slice_cut(&rest, '\n');
-        char *why = status < 0       ? mem_strdup(run->err.message)
-                    : line.size == 0 ? mem_strdup("timed out")
-                                     : mem_slice_dup(line);
+        SCOPED_TEXT char *why = status < 0       ? mem_strdup(run->err.message)
+                                : line.size == 0 ? mem_strdup("timed out")
+                                                 : mem_slice_dup(line);
         failed(r, why);
-        mem_free(why);
     }
     buf_release(&run->errors);
     buf_release(&r->request);
@@ -233,7 +229,6 @@ static void on_helper_exited(struct proc_run *run, int status, const struct proc
     } else {
         rest(r);
     }
-    buf_release(&output);
 }
 
 static bool is_below(const char *path, const char *root, const char *name)
@@ -319,9 +314,8 @@ static int reclaim_volume(struct volume_reclaim *r, const struct json *volume, s
     }
 
     log_info(r->env->log, "keeping the data of a deleted volume", "volume=%s seconds=%lld", r->name, (long long)keep_s);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     request_begin(r, deleted_volume_keep(&r->kept, r->name, keep_s, d), on_kept);
-    json_doc_free(d);
     return 0;
 }
 
@@ -332,10 +326,8 @@ static bool is_wanted(const struct object *volume)
     if (!volume->deleting)
         return true;
 
-    struct json_doc *d = json_doc_new();
-    const bool is = wants_data(object_tree(volume, d));
-    json_doc_free(d);
-    return is;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    return wants_data(object_tree(volume, d));
 }
 
 static bool has_failed(void *arg, const char *entry)
@@ -346,14 +338,13 @@ static bool has_failed(void *arg, const char *entry)
 /* On a full disk this fails until the data is gone, so each sweep tries again. */
 static void record_early_removal(struct volume_reclaim *r)
 {
-    struct buf content = {0};
+    SCOPED(buf_release) struct buf content = {0};
     (void)text_file_read(r->removals, &content, NULL); /* missing before the first removal */
     early_removals_add(&content, clock_wall_ms(&r->env->clock) / 1000, r->unrecorded);
     if (host_replace_file(r->removals, buf_slice(&content), 0644, FILE_WRITE_SOON, NULL) == 0) {
         mem_free(r->unrecorded);
         r->unrecorded = NULL;
     }
-    buf_release(&content);
 }
 
 /* The next sweep removes the data. If it goes early, it keeps its marker: a volume that an undo brings back then gets
@@ -361,10 +352,9 @@ static void record_early_removal(struct volume_reclaim *r)
 static void on_doomed(struct volume_reclaim *r, struct slice output)
 {
     const char *name = deleted_volume_name(r->name);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *response = response_read(r, output, d);
     const bool is_doomed = response != NULL && !json_bool_at(response, "needed", false);
-    json_doc_free(d);
 
     if (!is_doomed) {
         postpone(r);
@@ -410,10 +400,9 @@ static bool awaits_data(const struct json *volume)
 
 static void note_restored(struct volume_reclaim *r, const struct object *volume)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     if (awaits_data(object_tree(volume, d)))
         (void)map_put(&r->restored, volume->name, r);
-    json_doc_free(d);
 }
 
 /* A volume that no pod has used has neither a directory nor a marker, and has lost nothing. */
@@ -451,14 +440,13 @@ static void report_data(struct volume_reclaim *r, const struct json *volume, con
         return;
 
     r->name = mem_slice_dup(json_string_at(volume, "metadata.name"));
-    char *path = kube_path("/api/v1/persistentvolumes/%s", r->name);
-    char *body = mem_printf("{\"metadata\":{\"uid\":\"%s\",\"annotations\":{\"" KEPT_DATA_ANNOTATION "\":\"%s\"}}}",
-                            json_string_at(volume, "metadata.uid").data, result);
+    SCOPED_TEXT char *path = kube_path("/api/v1/persistentvolumes/%s", r->name);
+    SCOPED_TEXT char *body =
+        mem_printf("{\"metadata\":{\"uid\":\"%s\",\"annotations\":{\"" KEPT_DATA_ANNOTATION "\":\"%s\"}}}",
+                   json_string_at(volume, "metadata.uid").data, result);
     TRANSITION(r->state, FROM(RECLAIM_RESTING), RECLAIM_REPORTING);
     r->call = (struct kube_call){.done = on_reported, .data = r};
     kube_patch(r->client, &r->call, path, KUBE_PATCH_MERGE, slice_str(body));
-    mem_free(path);
-    mem_free(body);
 }
 
 /* The survey has moved the kept data back. True: a report has begun. */
@@ -469,11 +457,10 @@ static bool report_next(struct volume_reclaim *r, const struct json *survey)
         const struct object *volume = informer_get(r->volumes, name);
         (void)map_remove(&r->restored, name);
 
-        struct json_doc *d = json_doc_new();
+        SCOPED_DOC struct json_doc *d = json_doc_new();
         const struct json *tree = volume == NULL ? NULL : object_tree(volume, d);
         if (awaits_data(tree))
             report_data(r, tree, survey);
-        json_doc_free(d);
     }
     return r->state == RECLAIM_REPORTING;
 }
@@ -482,7 +469,7 @@ static bool report_next(struct volume_reclaim *r, const struct json *survey)
 
 static int act_on_list(struct volume_reclaim *r, struct slice body, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list = NULL;
     int rv = json_parse(d, body, &list, reterr);
     if (rv == 0 && json_type(json_get(list, "items")) != JSON_ARRAY)
@@ -493,7 +480,6 @@ static int act_on_list(struct volume_reclaim *r, struct slice body, struct err *
         rv = reclaim_volume(r, volume, reterr);
     else if (rv == 0)
         doom_begin(r, volume, d);
-    json_doc_free(d);
     return rv;
 }
 
@@ -520,12 +506,11 @@ static void on_confirmed(struct kube_call *call, int status, struct slice body, 
 /* A node may GET only the volumes of its pods, so it lists this one by its name. */
 static void confirm_begin(struct volume_reclaim *r, const char *name)
 {
-    char *path =
+    SCOPED_TEXT char *path =
         kube_path("/api/v1/persistentvolumes?fieldSelector=spec.nodeName%%3D%s,metadata.name%%3D%s", r->node, name);
     TRANSITION(r->state, FROM(RECLAIM_RESTING), RECLAIM_CONFIRMING);
     r->call = (struct kube_call){.done = on_confirmed, .data = r};
     kube_get(r->client, &r->call, path);
-    mem_free(path);
 }
 
 /* --- choosing the next volume --- */
@@ -566,7 +551,7 @@ static void act_on_survey(struct volume_reclaim *r, const struct json *survey)
 
 static void on_surveyed(struct volume_reclaim *r, struct slice output)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *survey = response_read(r, output, d);
     TRANSITION(r->state, FROM(RECLAIM_HELPING), RECLAIM_RESTING);
 
@@ -576,12 +561,11 @@ static void on_surveyed(struct volume_reclaim *r, struct slice output)
         loop_timer_start(&r->env->loop, &r->sweep, SWEEP_MS);
     else
         act_on_survey(r, survey);
-    json_doc_free(d);
 }
 
 static void survey_begin(struct volume_reclaim *r)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *request = json_new_object(d), *wanted = json_ensure_object(d, request, "survey");
     const struct map_entry *e;
     for (size_t at = 0; (e = map_next(informer_objects(r->volumes), &at)) != NULL;) {
@@ -595,7 +579,6 @@ static void survey_begin(struct volume_reclaim *r)
 
     r->has_changed = false;
     request_begin(r, request, on_surveyed);
-    json_doc_free(d);
 }
 
 static void sweep(struct volume_reclaim *r)
@@ -624,12 +607,11 @@ static void look(struct deferred *d)
         const struct object *volume = e->value;
         if (!volume->deleting || map_get(&r->failed, volume->name) != NULL)
             continue;
-        struct json_doc *doc = json_doc_new();
+        SCOPED_DOC struct json_doc *doc = json_doc_new();
         const struct json *tree = object_tree(volume, doc);
         const char *directory = volume_reclaim_directory(tree);
         if (directory != NULL)
             reclaim_begin(r, volume, directory);
-        json_doc_free(doc);
     }
     if (r->state == RECLAIM_RESTING)
         sweep(r);
@@ -670,11 +652,10 @@ static void on_created(struct volume_reclaim *r, UNUSED struct slice output) { r
 /* Only a starting agent does this. A directory that is missing later is on a disk that is not mounted. */
 static void create_begin(struct volume_reclaim *r)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *request = json_new_object(d);
     json_set_bool(d, request, "create", true);
     request_begin(r, request, on_created);
-    json_doc_free(d);
 }
 
 struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o)
@@ -695,14 +676,13 @@ struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o
     timer_init(&r->sweep, on_sweep);
     loop_timer_start(&r->env->loop, &r->sweep, SWEEP_MS);
     deferred_init(&r->deferred, look);
-    char *selector = mem_printf("spec.nodeName=%s", o->node);
+    SCOPED_TEXT char *selector = mem_printf("spec.nodeName=%s", o->node);
     struct informer_options volumes = {.path = "/api/v1/persistentvolumes",
                                        .field_selector = selector,
                                        .newest = true,
                                        .changed = on_changed,
                                        .arg = r};
     r->volumes = informer_new(r->client, &volumes);
-    mem_free(selector);
     create_begin(r);
     return r;
 }

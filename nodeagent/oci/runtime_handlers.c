@@ -81,10 +81,9 @@ static void installed_add(struct json_doc *d, struct json *handlers, struct slic
     while (list.size > 0) {
         struct slice rest = slice_cut(&list, ',');
         const struct slice name = slice_cut(&rest, '=');
-        char *program = mem_slice_dup(rest);
+        SCOPED_TEXT char *program = mem_slice_dup(rest);
         if (program_in(replacements, name).data == NULL && host_program_exists(program))
             json_append(handlers, handler_of(d, name));
-        mem_free(program);
     }
 }
 

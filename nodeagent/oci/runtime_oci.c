@@ -75,10 +75,8 @@ static const char *id_of(struct call *c)
 /* For the container or sandbox that this call starts. */
 static const char *cgroup_of(struct call *c)
 {
-    char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, id_of(c));
-    const char *absolute = arena_printf(&c->w.arena, "/%s", cgroup);
-    mem_free(cgroup);
-    return absolute;
+    SCOPED_TEXT char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, id_of(c));
+    return arena_printf(&c->w.arena, "/%s", cgroup);
 }
 
 /* --- starting a shim --- */
@@ -183,11 +181,10 @@ static int seccomp_read(const char *root, const struct pod_container *container,
 {
     if (!pod_path_descends(container->seccomp_file))
         return err_set(reterr, ERR_INVALID, "seccomp profile \"%s\" is outside the node's profile directory", container->seccomp_file);
-    char *path = runtime_seccomp_path(root, container);
+    SCOPED_TEXT char *path = runtime_seccomp_path(root, container);
     int rv = host_read_file(path, 0, SECCOMP_BYTES_MAX, out, reterr);
     if (rv != 0)
         rv = err_wrap(reterr, rv, "cannot load seccomp profile \"%s\"", path);
-    mem_free(path);
     return rv;
 }
 
@@ -202,7 +199,7 @@ static int apparmor_check(const struct oci_spec_options *o, struct err *reterr)
 
 static int spec_write(struct call *c, struct oci_spec_options *o, struct err *reterr)
 {
-    struct buf text = {0}, seccomp = {0};
+    SCOPED(buf_release) struct buf text = {0}, seccomp = {0};
     int rv = 0;
     o->pod = c->w.request->pod;
     o->image = c->image.config;
@@ -221,8 +218,6 @@ static int spec_write(struct call *c, struct oci_spec_options *o, struct err *re
         rv = oci_spec_build(o, &text, reterr);
     if (rv == 0)
         rv = config_write(c, buf_slice(&text), reterr);
-    buf_release(&text);
-    buf_release(&seccomp);
     return rv;
 }
 
@@ -252,9 +247,8 @@ static void volume_images_start(struct call *c, void (*done)(struct volume_image
 
 static void sandbox_abort(struct call *c, int status)
 {
-    char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
+    SCOPED_TEXT char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
     host_cgroup_kill(cgroup); /* the worker asks for SANDBOX_STOP before it tries again */
-    mem_free(cgroup);
     finish(c, status);
 }
 
@@ -429,7 +423,7 @@ static void on_address_returned(struct netns_call *net, int status, const struct
         finish_errno(c, status, why);
         return;
     }
-    char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
+    SCOPED_TEXT char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
     size_t n = runtime_work_remove_arguments(&c->w);
     if (c->netns != NULL) {
         c->w.argv[n++] = "--netns";
@@ -439,7 +433,6 @@ static void on_address_returned(struct netns_call *net, int status, const struct
         c->w.argv[n++] = "--cgroup";
         c->w.argv[n++] = arena_strdup(&c->w.arena, slice_str(cgroup));
     }
-    mem_free(cgroup);
     c->w.argv[n++] = arena_printf(&c->w.arena, "%s/%s", c->rt->state, c->id); /* a shim that was killed has left it */
     runtime_work_help(&c->w, n, runtime_work_finish);
 }
@@ -465,12 +458,11 @@ void runtime_oci_stop_waits_check(struct runtime_oci *rt, const char *uid)
 
 static void sandbox_stop(struct call *c)
 {
-    char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
+    SCOPED_TEXT char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
     c->id = arena_strdup(&c->w.arena, slice_str(c->w.request->pod->uid));
     c->netns = runtime_oci_netns(c->rt, c->id, &c->w.arena);
     runtime_oci_shims_give_up(c->rt, c->w.request->pod->uid);
     host_cgroup_kill(cgroup);
-    mem_free(cgroup);
     if (has_shims(c->rt, c->w.request->pod->uid))
         loop_timer_start(&c->rt->env->loop, &c->w.timer, RUNTIME_STOP_TIMEOUT_MS);
     else
@@ -797,8 +789,8 @@ int runtime_oci_process_write(const char *config, const char *exec_folder, const
                               bool terminal, int64_t *ret_oom_score, struct err *reterr)
 {
     struct json *spec = NULL;
-    struct json_doc *d = json_doc_new();
-    char *path = mem_printf("%s/process.json", exec_folder);
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED_TEXT char *path = mem_printf("%s/process.json", exec_folder);
     int rv = host_json_read(config, PROC_OUTPUT_MAX, d, &spec, reterr);
     if (rv == 0) {
         struct json *process = json_ensure_object(d, spec, "process"), *args = json_new_array(d);
@@ -811,8 +803,6 @@ int runtime_oci_process_write(const char *config, const char *exec_folder, const
             oci_set_terminal(d, process);
         rv = host_json_write(path, process, 0640, reterr);
     }
-    mem_free(path);
-    json_doc_free(d);
     return rv;
 }
 

@@ -80,21 +80,18 @@ const char *runtime_oci_network_problem(const struct runtime_oci *rt)
 
 const char *runtime_oci_netns(const struct runtime_oci *rt, const char *uid, struct arena *arena)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const char *file = arena_printf(arena, "%s/run/%s/sandbox/" NETNS_FILE, rt->place.root, uid);
     (void)host_read_file(file, 0, RUNTIME_STATE_BYTES_MAX, &text, NULL); /* missing with hostNetwork */
-    const char *path = text.size == 0 ? NULL : arena_strdup(arena, buf_slice(&text));
-    buf_release(&text);
-    return path;
+    return text.size == 0 ? NULL : arena_strdup(arena, buf_slice(&text));
 }
 
 int runtime_oci_netns_choose(struct runtime_work *w, const char **ret_path)
 {
     char uuid[UUID_TEXT_SIZE];
     random_uuid(&w->place->env->random, uuid);
-    char *path = host_netns_path(w->place->root, uuid);
+    SCOPED_TEXT char *path = host_netns_path(w->place->root, uuid);
     *ret_path = arena_strdup(&w->arena, slice_str(path));
-    mem_free(path);
     return host_write_file(runtime_work_pod_directory(w, "/sandbox/" NETNS_FILE), slice_str(*ret_path), 0640, &w->err);
 }
 

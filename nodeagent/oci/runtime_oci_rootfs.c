@@ -36,7 +36,7 @@ static struct json *former_group(struct json_doc *d, const struct runtime_oci *r
 
 int runtime_oci_rootfs_write(const struct runtime_oci *rt, const struct binds *b, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *wanted = oci_user_wanted(d, b->pod, b->container, b->image), *volumes = json_new_array(d);
     for (size_t i = 0; i < b->image_volume_count; i++) {
         struct json *volume = json_new_object(d);
@@ -49,9 +49,7 @@ int runtime_oci_rootfs_write(const struct runtime_oci *rt, const struct binds *b
     oci_device_groups_append(d, json_get(wanted, "groups"), b->facts.edits);
     if (rt->upgraded_ms > 0)
         json_set(d, wanted, "former", former_group(d, rt, b));
-    int rv = host_json_write(arena_printf(b->arena, "%s/" HOST_ROOTFS ".json", b->directory), wanted, 0640, reterr);
-    json_doc_free(d);
-    return rv;
+    return host_json_write(arena_printf(b->arena, "%s/" HOST_ROOTFS ".json", b->directory), wanted, 0640, reterr);
 }
 
 struct device_search {

@@ -33,14 +33,12 @@ static void shim_free(struct shim_watch *w)
 static void shim_report(struct shim_watch *w, const struct runtime_exit *exit)
 {
     struct runtime_oci *rt = w->rt;
-    char *uid = w->uid, *container = w->container;
+    SCOPED_TEXT char *uid = w->uid, *container = w->container;
     unsigned attempt = w->attempt;
     w->uid = w->container = NULL;
     shim_free(w);
     rt->events.ended(rt->events.arg, uid, container, attempt, exit);
     runtime_oci_stop_waits_check(rt, uid);
-    mem_free(uid);
-    mem_free(container);
 }
 
 static void on_cleaned_up(struct proc_run *run, int status, const struct proc_exit *exit)
@@ -57,10 +55,8 @@ static void on_cleaned_up(struct proc_run *run, int status, const struct proc_ex
 
 int runtime_oci_sandbox_shim(const struct runtime_place *place, const char *uid)
 {
-    char *folder = mem_printf("%s/run/%s/sandbox", place->root, uid);
-    int pid = recovery_shim(folder);
-    mem_free(folder);
-    return pid;
+    SCOPED_TEXT char *folder = mem_printf("%s/run/%s/sandbox", place->root, uid);
+    return recovery_shim(folder);
 }
 
 int runtime_oci_shim_beginning(const char *folder)
@@ -84,24 +80,21 @@ static void shim_give_up(struct runtime_oci *rt, const char *folder)
 static void give_up_below(void *arg, const char *name)
 {
     const struct below *a = arg;
-    char *folder = mem_printf("%s/%s", a->folder, name);
+    SCOPED_TEXT char *folder = mem_printf("%s/%s", a->folder, name);
     struct below attempts = {.rt = a->rt, .folder = folder, .of_attempts = true};
     if (a->of_attempts)
         shim_give_up(a->rt, folder);
     else
         (void)host_list(folder, give_up_below, &attempts, NULL); /* vanished: no attempts */
-    mem_free(folder);
 }
 
 void runtime_oci_shims_give_up(struct runtime_oci *rt, const char *uid)
 {
-    char *sandbox = mem_printf("%s/run/%s/sandbox", rt->place.root, uid);
-    char *containers = mem_printf("%s/run/%s/containers", rt->place.root, uid);
+    SCOPED_TEXT char *sandbox = mem_printf("%s/run/%s/sandbox", rt->place.root, uid);
+    SCOPED_TEXT char *containers = mem_printf("%s/run/%s/containers", rt->place.root, uid);
     struct below a = {.rt = rt, .folder = containers};
     shim_give_up(rt, sandbox);
     (void)host_list(containers, give_up_below, &a, NULL); /* none was begun */
-    mem_free(sandbox);
-    mem_free(containers);
 }
 
 char *runtime_oci_memory(const struct runtime_oci *rt, const char *uid, const char *folder, struct arena *arena)
@@ -136,11 +129,10 @@ static const char *state_of(const struct runtime_oci *rt, const char *uid, const
 
 const char *runtime_oci_program(const struct runtime_oci *rt, const char *uid, struct arena *arena)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const char *path = arena_printf(arena, "%s/run/%s/sandbox/" RUNTIME_OCI_PROGRAM_FILE, rt->place.root, uid);
     (void)host_read_file(path, 0, RUNTIME_STATE_BYTES_MAX, &text, NULL); /* most pods have none */
     const char *program = text.size == 0 ? rt->program : arena_strdup(arena, buf_slice(&text));
-    buf_release(&text);
     return program;
 }
 
@@ -177,13 +169,10 @@ static void on_shim_ended(struct proc_watch *watch, const struct proc_exit *exit
 /* NULL where it has none. */
 static char *volumes_read(const char *folder)
 {
-    struct buf text = {0};
-    char *path = mem_printf("%s/" HOST_IMAGES ".json", folder);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *path = mem_printf("%s/" HOST_IMAGES ".json", folder);
     (void)host_read_file(path, 0, VOLUMES_BYTES_MAX, &text, NULL); /* most have none */
-    char *list = text.size == 0 ? NULL : mem_slice_dup(buf_slice(&text));
-    mem_free(path);
-    buf_release(&text);
-    return list;
+    return text.size == 0 ? NULL : mem_slice_dup(buf_slice(&text));
 }
 
 void runtime_oci_shim_watch(struct runtime_oci *rt, int pid, const char *uid, const char *container, unsigned attempt,

@@ -22,9 +22,9 @@ bool volume_images_wanted(const struct pod *p)
 /* The list is valid JSON after each addition. */
 static void list_add(struct volume_images *v, const struct pod_volume *volume)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *entry = json_new_object(d);
-    char *path = mem_printf("%s/volumes/%s", v->pod_directory, volume->name);
+    SCOPED_TEXT char *path = mem_printf("%s/volumes/%s", v->pod_directory, volume->name);
     json_set_str(d, entry, "name", volume->name);
     json_set_str(d, entry, "path", path);
     json_set_str(d, entry, "image", v->request.id);
@@ -35,8 +35,6 @@ static void list_add(struct volume_images *v, const struct pod_volume *volume)
         buf_append_char(&v->list, '[');
     json_print(entry, &v->list);
     buf_append_char(&v->list, ']');
-    mem_free(path);
-    json_doc_free(d);
 }
 
 static void request_release(struct volume_images *v)

@@ -197,10 +197,9 @@ static void on_side_checked(struct kube_call *call, int status, struct slice bod
 
 static void check(struct shared_object *o, struct kube_call *call)
 {
-    char *path = mem_printf("%s" CHECK_QUERY, o->path);
+    SCOPED_TEXT char *path = mem_printf("%s" CHECK_QUERY, o->path);
     *call = (struct kube_call){.done = call == &o->call ? on_checked : on_side_checked, .accept = CHECK_ACCEPT};
     kube_get(o->all->client, call, path);
-    mem_free(path);
 }
 
 static void download(struct shared_object *o)

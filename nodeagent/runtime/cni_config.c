@@ -13,7 +13,7 @@
 static struct json *bridge_of(const struct netns_options *o, struct json_doc *d)
 {
     struct json *conf = json_new_object(d), *ranges = json_new_array(d), *routes = json_new_array(d);
-    char *directory = mem_printf("%s/cni", o->root);
+    SCOPED_TEXT char *directory = mem_printf("%s/cni", o->root);
     json_set_str(d, conf, "type", "bridge");
     json_set_str(d, conf, "bridge", HOST_POD_BRIDGE);
     json_set_bool(d, conf, "isGateway", true);
@@ -35,7 +35,6 @@ static struct json *bridge_of(const struct netns_options *o, struct json_doc *d)
     }
     json_set(d, ipam, "ranges", ranges);
     json_set(d, ipam, "routes", routes);
-    mem_free(directory);
     return conf;
 }
 
@@ -81,11 +80,10 @@ static void on_file(void *arg, const char *name)
     static const struct slice kinds[] = {SLICE(".conf"), SLICE(".conflist"), SLICE(".json")};
     const struct listing *l = arg;
     struct host_stat st;
-    char *path = mem_printf("%s/%s", l->directory, name);
+    SCOPED_TEXT char *path = mem_printf("%s/%s", l->directory, name);
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
         if (slice_has_suffix(slice_str(name), kinds[i]) && host_stat(path, &st) == 0 && !st.is_folder)
             json_set_int(l->doc, l->files, name, st.modified_ns);
-    mem_free(path);
 }
 
 static struct json *files_of(const char *directory, struct json_doc *d)
@@ -99,9 +97,8 @@ static struct json *files_of(const char *directory, struct json_doc *d)
 static struct json *stale_read(const struct netns_options *o, struct json_doc *d)
 {
     struct json *stale = NULL;
-    char *path = mem_printf("%s/" STALE_FILE, o->root);
+    SCOPED_TEXT char *path = mem_printf("%s/" STALE_FILE, o->root);
     const int rv = host_json_read(path, FILE_BYTES_MAX, d, &stale, NULL);
-    mem_free(path);
     return rv == 0 ? stale : NULL;
 }
 
@@ -118,35 +115,29 @@ static struct slice first_of(const struct json *files, const struct json *stale)
 
 static int own_write(const char *directory, const struct json *network, struct err *reterr)
 {
-    struct buf text = {0};
-    char *path = mem_printf("%s/" CNI_CONFIG_FILE, directory);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *path = mem_printf("%s/" CNI_CONFIG_FILE, directory);
     json_print_pretty(network, &text);
     int rv = host_mkdirs(directory, 0755, reterr);
     if (rv == 0)
         rv = host_write_file(path, buf_slice(&text), 0644, reterr);
-    mem_free(path);
-    buf_release(&text);
     return rv;
 }
 
 int cni_config_restore(const struct netns_options *o, const char *directory, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const bool is_wanted = o->conf_dir == NULL && first_of(files_of(directory, d), stale_read(o, d)).size == 0;
-    const int rv = is_wanted ? own_write(directory, cni_config_builtin(o, d), reterr) : 0;
-    json_doc_free(d);
-    return rv;
+    return is_wanted ? own_write(directory, cni_config_builtin(o, d), reterr) : 0;
 }
 
 /* The file outlives the node's pod CIDR, MTU, data directory and release. */
 static int own_update(const struct netns_options *o, const char *directory, struct json_doc *d, struct err *reterr)
 {
-    struct buf stored = {0};
-    char *path = mem_printf("%s/" CNI_CONFIG_FILE, directory);
+    SCOPED(buf_release) struct buf stored = {0};
+    SCOPED_TEXT char *path = mem_printf("%s/" CNI_CONFIG_FILE, directory);
     const bool exists = host_read_file(path, 0, FILE_BYTES_MAX, &stored, NULL) == 0;
     const struct json *updated = exists ? cni_config_updated(o, buf_slice(&stored), d) : NULL;
-    mem_free(path);
-    buf_release(&stored);
     return updated != NULL ? own_write(directory, updated, reterr) : cni_config_restore(o, directory, reterr);
 }
 
@@ -154,28 +145,23 @@ static int own_update(const struct netns_options *o, const char *directory, stru
 static int own_remove(const struct netns_options *o, const char *directory, struct json_doc *d, struct err *reterr)
 {
     struct json *stored = NULL;
-    char *path = mem_printf("%s/" CNI_CONFIG_FILE, directory), *addresses = mem_printf("%s/cni", o->root);
+    SCOPED_TEXT char *path = mem_printf("%s/" CNI_CONFIG_FILE, directory), *addresses = mem_printf("%s/cni", o->root);
     const bool is_own =
         host_json_read(path, FILE_BYTES_MAX, d, &stored, NULL) == 0 &&
         slice_is(json_string_at(json_element(json_get(stored, "plugins"), 0), "ipam.dataDir"), addresses);
-    const int rv = is_own ? host_remove_empty(path, reterr) : 0;
-    mem_free(path);
-    mem_free(addresses);
-    return rv;
+    return is_own ? host_remove_empty(path, reterr) : 0;
 }
 
 static int stale_record(const struct netns_options *o, const char *directory, bool skips_stale, struct json_doc *d,
                         struct err *reterr)
 {
-    char *path = mem_printf("%s/" STALE_FILE, o->root), *parent = mem_printf("%s/cni", o->root);
+    SCOPED_TEXT char *path = mem_printf("%s/" STALE_FILE, o->root), *parent = mem_printf("%s/cni", o->root);
     int rv = skips_stale ? host_mkdirs(parent, 0755, reterr) : host_remove_empty(path, reterr);
     if (rv == 0 && skips_stale && stale_read(o, d) == NULL) {
         struct json *files = files_of(directory, d);
         (void)json_remove(files, CNI_CONFIG_FILE); /* usually absent */
         rv = host_json_replace(path, files, 0644, FILE_WRITE_SOON, reterr);
     }
-    mem_free(path);
-    mem_free(parent);
     return rv;
 }
 
@@ -194,14 +180,13 @@ static void order_report(const struct netns_options *o, const char *directory, s
 int cni_config_prepare(const struct netns_options *o, const char *directory, bool skips_stale, struct log *log,
                        struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const bool is_builtin = o->conf_dir == NULL;
     int rv = stale_record(o, directory, skips_stale && is_builtin, d, reterr);
     if (rv == 0)
         rv = is_builtin ? own_update(o, directory, d, reterr) : own_remove(o, directory, d, reterr);
     if (rv == 0 && is_builtin)
         order_report(o, directory, d, log);
-    json_doc_free(d);
     return rv;
 }
 
@@ -235,8 +220,6 @@ int cni_config_load(const struct netns_options *o, struct json_doc *d, struct js
         *ret = cni_config_builtin(o, d);
         return 0;
     }
-    char *path = mem_printf("%s/%.*s", directory, SLICE_ARGS(name));
-    const int rv = file_load(path, d, ret, reterr);
-    mem_free(path);
-    return rv;
+    SCOPED_TEXT char *path = mem_printf("%s/%.*s", directory, SLICE_ARGS(name));
+    return file_load(path, d, ret, reterr);
 }

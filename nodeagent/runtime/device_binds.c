@@ -229,7 +229,7 @@ int device_binds_add(struct binds *b, struct err *reterr)
 {
     const struct json *edits = b->facts.edits;
     size_t visited = 0;
-    struct buf mount_table = {0};
+    SCOPED(buf_release) struct buf mount_table = {0};
     int rv = edits_check(b, edits, reterr);
     for (struct json_iterator at = json_iterate(json_get(edits, "mounts")); rv == 0 && json_next(&at);)
         rv = plugin_mount_add(b, at.value, &mount_table, reterr);
@@ -244,6 +244,5 @@ int device_binds_add(struct binds *b, struct err *reterr)
         rv = cdi_mount_add(b, at.value, &mount_table, reterr);
     for (struct json_iterator at = json_iterate(json_at(edits, "cdi.deviceNodes")); rv == 0 && json_next(&at);)
         rv = cdi_node_add(b, at.value, at.position, reterr);
-    buf_release(&mount_table);
     return rv;
 }

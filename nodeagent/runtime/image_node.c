@@ -16,17 +16,14 @@
 
 int image_node_describe(const char *root, const char *endpoint, const char *preloaded, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *description = json_new_object(d);
-    char *path = mem_printf("%s/" DESCRIPTION ".json", root);
+    SCOPED_TEXT char *path = mem_printf("%s/" DESCRIPTION ".json", root);
     if (endpoint != NULL)
         json_set_str(d, description, "endpoint", endpoint);
     else if (preloaded != NULL)
         json_set_str(d, description, "preloaded", preloaded);
-    const int rv = host_json_write(path, description, 0640, reterr);
-    mem_free(path);
-    json_doc_free(d);
-    return rv;
+    return host_json_write(path, description, 0640, reterr);
 }
 
 static const char *path_of(struct image_node *n, const char *name)
@@ -154,7 +151,7 @@ static int blob_names_sync(struct image_node *n, struct err *reterr)
 static int blobs_link(struct image_node *n, const char *layout, struct err *reterr)
 {
     struct json *index = NULL;
-    struct map needed = {0};
+    SCOPED(map_release) struct map needed = {0};
     struct map_entry *e;
     struct host_blob blob;
     int rv = image_layout_index(layout, n->doc, &index, reterr);
@@ -163,7 +160,6 @@ static int blobs_link(struct image_node *n, const char *layout, struct err *rete
     for (size_t i = 0; rv == 0 && (e = map_next(&needed, &i)) != NULL;)
         rv = host_blob_store(layout, arena_printf(&n->arena, "blobs/sha256/%s", e->key + strlen("sha256:")), true,
                              path_of(n, IMAGE_IMPORTED), &blob, reterr);
-    map_release(&needed);
     return rv < 0 ? rv : blob_names_sync(n, reterr);
 }
 
@@ -186,8 +182,8 @@ static struct slice word_cut(struct slice *line)
 /* "REF TYPE DIGEST SIZE UNIT …". CRI adds a reference that is the image's id, with the same DIGEST as its names. */
 static int ctr_read(struct image_node *n, struct err *reterr)
 {
-    struct buf text = {0};
-    struct map ids = {0};
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED(map_release) struct map ids = {0};
     const int rv = ctr_run(n, (const char *[]){[CTR_WORDS] = "images", "list", NULL}, &text, reterr);
     struct slice rest = buf_slice(&text);
     for ((void)slice_cut(&rest, '\n'); rest.size > 0;) {
@@ -210,15 +206,13 @@ static int ctr_read(struct image_node *n, struct err *reterr)
         const char *id = map_get(&ids, slice_str(row->source));
         row->id = id == NULL ? "" : id;
     }
-    map_release(&ids);
-    buf_release(&text);
     return rv;
 }
 
 /* Checks for sandboxes, and for containers that the agent did not create. */
 static int ctr_check_unused(struct image_node *n, const struct image_ref *ref, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int rv = ctr_run(n, (const char *[]){[CTR_WORDS] = "containers", "list", NULL}, &text, reterr);
     for (struct slice rest = buf_slice(&text); rest.size > 0 && rv == 0;) {
         struct slice line = slice_cut(&rest, '\n');
@@ -227,7 +221,6 @@ static int ctr_check_unused(struct image_node *n, const struct image_ref *ref, s
             rv =
                 err_set(reterr, ERR_CONFLICT, "%s is in use by container %.12s of containerd", ref->canonical, id.data);
     }
-    buf_release(&text);
     return rv;
 }
 
@@ -310,7 +303,7 @@ int image_node_add(struct image_node *n, const char *layout, const struct json *
     bool replaces = false;
     int rv = n->endpoint != NULL ? ctr_import(n, layout, reterr) : blobs_link(n, layout, reterr);
     for (struct json_iterator at = json_iterate(entries); rv == 0 && json_next(&at);) {
-        struct json_doc *d = json_doc_new();
+        SCOPED_DOC struct json_doc *d = json_doc_new();
         struct json *entry = json_copy(d, at.value);
         struct image_ref ref;
         struct image_layout_addition a = {entry, image_layout_name(at.value).data,
@@ -321,7 +314,6 @@ int image_node_add(struct image_node *n, const char *layout, const struct json *
             a.now_ms = image_layout_later_ms(path_of(n, "images"), &ref, now_ms);
         }
         rv = image_layout_add(index, &a, reterr);
-        json_doc_free(d);
     }
     const int swept = n->endpoint != NULL ? 0 : unneeded_remove(n, replaces, rv == 0 ? reterr : NULL);
     return rv < 0 ? rv : swept;

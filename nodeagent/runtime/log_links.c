@@ -20,11 +20,9 @@ char *log_pod_directory(const char *namespace, const char *pod, const char *uid)
 
 static char *log_path(const struct log_link *l)
 {
-    char *pod = log_pod_directory(l->namespace, l->pod, l->uid);
-    char *path = l->container == NULL ? mem_printf("/pods/%s/", pod)
-                                      : mem_printf("/pods/%s/%s/%u.log", pod, l->container, l->attempt);
-    mem_free(pod);
-    return path;
+    SCOPED_TEXT char *pod = log_pod_directory(l->namespace, l->pod, l->uid);
+    return l->container == NULL ? mem_printf("/pods/%s/", pod)
+                                : mem_printf("/pods/%s/%s/%u.log", pod, l->container, l->attempt);
 }
 
 /* Log shippers expect 64 hexadecimal digits, whatever the form of the ID. */
@@ -32,10 +30,8 @@ static char *link_path(const struct log_link *l, const char *id)
 {
     char hex[CONTAINER_ID_SIZE];
     container_id_of(id, hex);
-    char *name = mem_printf("%s_%s_%s-%s", l->pod, l->namespace, l->container, hex);
-    char *path = mem_printf("%s/logs/containers/%.*s.log", l->root, (int)(NAME_MAX - strlen(".log")), name);
-    mem_free(name);
-    return path;
+    SCOPED_TEXT char *name = mem_printf("%s_%s_%s-%s", l->pod, l->namespace, l->container, hex);
+    return mem_printf("%s/logs/containers/%.*s.log", l->root, (int)(NAME_MAX - strlen(".log")), name);
 }
 
 int log_links_add(const struct log_link *l, const char *container_id, struct err *reterr)
@@ -70,10 +66,8 @@ static bool is_removed(const struct removal *r, const char *target)
     target += strlen(HOST_LOGS);
     if (r->log != NULL)
         return strncmp(target, r->log, strlen(r->log)) == 0;
-    char *file = mem_printf("%s/logs%s", r->root, target);
-    const bool is_gone = host_stat(file, &st) == ERR_NOT_FOUND;
-    mem_free(file);
-    return is_gone;
+    SCOPED_TEXT char *file = mem_printf("%s/logs%s", r->root, target);
+    return host_stat(file, &st) == ERR_NOT_FOUND;
 }
 
 static void on_link(void *arg, const char *name)
@@ -81,19 +75,16 @@ static void on_link(void *arg, const char *name)
     const struct removal *r = arg;
     if (r->pod != NULL && strncmp(name, r->pod, MIN(strlen(r->pod), NAME_MAX - strlen(".log"))) != 0)
         return;
-    struct buf target = {0};
-    char *path = mem_printf("%s/%s", r->directory, name);
+    SCOPED(buf_release) struct buf target = {0};
+    SCOPED_TEXT char *path = mem_printf("%s/%s", r->directory, name);
     if (host_read_link(path, &target) == 0 && is_removed(r, target.data))
         (void)host_remove_empty(path, NULL); /* the next agent sweeps it */
-    buf_release(&target);
-    mem_free(path);
 }
 
 static void links_remove(const char *root, const char *pod, const char *log)
 {
-    char *directory = mem_printf("%s/logs/containers", root);
+    SCOPED_TEXT char *directory = mem_printf("%s/logs/containers", root);
     (void)host_list(directory, on_link, &(struct removal){root, directory, pod, log}, NULL); /* no container yet */
-    mem_free(directory);
 }
 
 /* The directory of links has an entry for each finished pod too, so it is searched only if a record is missing. */
@@ -105,34 +96,29 @@ struct lookup {
 static void remove_recorded(void *arg, const char *attempt)
 {
     struct lookup *k = arg;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *meta = NULL;
-    char *file =
+    SCOPED_TEXT char *file =
         mem_printf("%s/run/%s/containers/%s/%s/meta.json", k->link.root, k->link.uid, k->link.container, attempt);
     (void)host_json_read(file, META_BYTES_MAX, d, &meta, NULL); /* then the ID is unknown */
 
     const struct slice id = json_string_at(meta, "id");
-    char *link = id.size == 0 ? NULL : link_path(&k->link, id.data);
+    SCOPED_TEXT char *link = id.size == 0 ? NULL : link_path(&k->link, id.data);
     const bool is_unique = link != NULL && strlen(strrchr(link, '/') + 1) < NAME_MAX; /* else its ID is cut off */
     if (is_unique && host_remove_empty(link, NULL) == 0)
         k->removed++;
     else
         k->unknown++;
-
-    mem_free(link);
-    mem_free(file);
-    json_doc_free(d);
 }
 
 static void remove_of_container(void *arg, const char *container)
 {
     struct lookup *k = arg;
-    char *directory = mem_printf("%s/run/%s/containers/%s", k->link.root, k->link.uid, container);
+    SCOPED_TEXT char *directory = mem_printf("%s/run/%s/containers/%s", k->link.root, k->link.uid, container);
 
     k->link.container = container;
     if (host_list(directory, remove_recorded, k, NULL) < 0)
         k->unknown++;
-    mem_free(directory);
 }
 
 void log_links_remove(const struct log_link *l)
@@ -147,9 +133,8 @@ void log_links_remove(const struct log_link *l)
     if (k.removed > 0 && k.unknown == 0)
         return;
 
-    char *log = log_path(l);
+    SCOPED_TEXT char *log = log_path(l);
     links_remove(l->root, l->pod, log);
-    mem_free(log);
 }
 
 void log_links_sweep(const char *root) { links_remove(root, NULL, NULL); }

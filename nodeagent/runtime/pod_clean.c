@@ -5,7 +5,7 @@
 void pod_clean_start(struct runtime_work *w)
 {
     const struct pod *p = w->request->pod;
-    char *logs = runtime_log_directory(w->place->root, p->namespace, p->name, p->uid, "");
+    SCOPED_TEXT char *logs = runtime_log_directory(w->place->root, p->namespace, p->name, p->uid, "");
     size_t n = 1;
 
     w->argv[n++] = "clean";
@@ -14,6 +14,5 @@ void pod_clean_start(struct runtime_work *w)
     if (w->request->trims_logs)
         w->argv[n++] = arena_strdup(&w->arena, slice_str(logs));
 
-    mem_free(logs);
     runtime_work_help(w, n, runtime_work_finish);
 }

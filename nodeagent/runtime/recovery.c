@@ -25,12 +25,9 @@
 
 int64_t recovery_number(const char *directory, const char *name)
 {
-    struct buf text = {0};
-    char *path = mem_printf("%s/%s", directory, name);
-    int64_t value = host_read_file(path, 0, 32, &text, NULL) == 0 && text.size > 0 ? strtoll(text.data, NULL, 10) : 0;
-    buf_release(&text);
-    mem_free(path);
-    return value;
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *path = mem_printf("%s/%s", directory, name);
+    return host_read_file(path, 0, 32, &text, NULL) == 0 && text.size > 0 ? strtoll(text.data, NULL, 10) : 0;
 }
 
 int recovery_shim(const char *directory)
@@ -41,12 +38,10 @@ int recovery_shim(const char *directory)
 
 void recovery_user(const char *directory, char ret[RUNTIME_USER_MAX])
 {
-    struct buf text = {0};
-    char *path = mem_printf("%s/" HOST_USER, directory);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *path = mem_printf("%s/" HOST_USER, directory);
     (void)host_read_file(path, 0, RUNTIME_USER_MAX, &text, NULL); /* containerd 1 leaves none */
     (void)snprintf(ret, RUNTIME_USER_MAX, "%s", text.size > 0 && text.size < RUNTIME_USER_MAX ? text.data : "");
-    buf_release(&text);
-    mem_free(path);
 }
 
 /* --- exit statuses --- */
@@ -79,7 +74,7 @@ static void message_set(struct slice text, char message[RUNTIME_MESSAGE_MAX + 1]
 static void log_end_read(const char *log_file, struct buf *out)
 {
     struct host_stat st;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct logs_options options = {.tail_lines = MESSAGE_LOG_LINES, .limit_bytes = -1};
     uint64_t from =
         host_stat(log_file, &st) == 0 && st.size_bytes > MESSAGE_LOG_READ ? st.size_bytes - MESSAGE_LOG_READ : 0;
@@ -88,15 +83,15 @@ static void log_end_read(const char *log_file, struct buf *out)
     logs_render(&rest, &options, out);
     if (out->size > MESSAGE_LOG_BYTES)
         buf_consume(out, out->size - MESSAGE_LOG_BYTES);
-    buf_release(&text);
 }
 
 static void message_read(const char *directory, bool failed, char message[RUNTIME_MESSAGE_MAX + 1])
 {
-    struct buf text = {0};
-    struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *meta = NULL;
-    char *path = mem_printf("%s/" RUNTIME_MESSAGE_FILE, directory), *meta_path = mem_printf("%s/meta.json", directory);
+    SCOPED_TEXT char *path = mem_printf("%s/" RUNTIME_MESSAGE_FILE, directory),
+                     *meta_path = mem_printf("%s/meta.json", directory);
     struct host_stat st = {0};
     if (host_stat(path, &st) == 0) /* a sandbox has none; of a long message the end is kept */
         (void)host_read_file(path, st.size_bytes - MIN(st.size_bytes, (uint64_t)RUNTIME_MESSAGE_MAX),
@@ -105,17 +100,13 @@ static void message_read(const char *directory, bool failed, char message[RUNTIM
         json_string(json_get(meta, "messageLog")).size > 0)
         log_end_read(json_string(json_get(meta, "messageLog")).data, &text);
     message_set(buf_slice(&text), message);
-    buf_release(&text);
-    json_doc_free(d);
-    mem_free(path);
-    mem_free(meta_path);
 }
 
 bool recovery_exit(const char *directory, struct runtime_exit *ret)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *object = NULL;
-    char *path = mem_printf("%s/exit", directory);
+    SCOPED_TEXT char *path = mem_printf("%s/exit", directory);
     bool there = host_json_read(path, RUNTIME_STATE_BYTES_MAX, d, &object, NULL) == 0;
     if (there)
         *ret = (struct runtime_exit){
@@ -128,31 +119,26 @@ bool recovery_exit(const char *directory, struct runtime_exit *ret)
         };
     if (there)
         message_read(directory, ret->code != 0, ret->message);
-    mem_free(path);
-    json_doc_free(d);
     return there;
 }
 
 int recovery_exit_write(const char *directory, const struct runtime_exit *exit, struct err *reterr)
 {
     char text[192];
-    char *path = mem_printf("%s/exit", directory);
+    SCOPED_TEXT char *path = mem_printf("%s/exit", directory);
     (void)snprintf(
         text, sizeof text,
         "{\"exitCode\":%d,\"signal\":%d,\"unstarted\":%s,\"unknown\":%s,\"oomKills\":%d,\"finishedMs\":%lld}",
         exit->code, exit->signal, exit->unstarted ? "true" : "false", exit->unknown ? "true" : "false",
         exit->oom_killed, (long long)exit->finished_ms); /* fits */
-    int rv = host_write_file(path, slice_str(text), 0640, reterr);
-    mem_free(path);
-    return rv;
+    return host_write_file(path, slice_str(text), 0640, reterr);
 }
 
 /* It needs no sync, because a reboot that loses the page cache also changes the boot ID. */
 void recovery_mark_halted(const char *root, const char *uid, const char *container, unsigned attempt)
 {
-    char *path = mem_printf("%s/run/%s/containers/%s/%u/" HALTED_FILE, root, uid, container, attempt);
+    SCOPED_TEXT char *path = mem_printf("%s/run/%s/containers/%s/%u/" HALTED_FILE, root, uid, container, attempt);
     (void)host_write_file(path, SLICE("1"), 0640, NULL); /* the pod's status may still tell it */
-    mem_free(path);
 }
 
 /* --- an earlier agent's pods --- */
@@ -237,7 +223,7 @@ static bool is_of_earlier_boot(const struct search *s, const struct json *meta)
 
 static void find_attempt(struct search *s, const char *container, unsigned attempt, const char *directory)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *meta = object_read(d, directory, "meta");
     const char *id = text_at(meta, "id", ""), *runtime = text_at(meta, "runtime", s->o->program);
 
@@ -250,23 +236,20 @@ static void find_attempt(struct search *s, const char *container, unsigned attem
     f.attempt = attempt;
     f.of_earlier_boot = is_of_earlier_boot(s, meta) || recovery_number(directory, HALTED_FILE) != 0;
     find_one(s, &f, directory, id);
-    json_doc_free(d);
 }
 
 static void on_container(void *arg, const char *name)
 {
     struct search *s = arg;
-    char *directory = mem_printf("%s/%s", s->containers_directory, name);
+    SCOPED_TEXT char *directory = mem_printf("%s/%s", s->containers_directory, name);
     s->attempt_count = 0;
     (void)host_list(directory, on_attempt, s, NULL); /* it may have been removed */
     qsort(s->attempts, s->attempt_count, sizeof s->attempts[0], order_attempts);
     for (size_t i = 0; i < s->attempt_count; i++) {
-        char *at = mem_printf("%s/%u", directory, s->attempts[i]);
+        SCOPED_TEXT char *at = mem_printf("%s/%u", directory, s->attempts[i]);
         await_start(s, at);
         find_attempt(s, name, s->attempts[i], at);
-        mem_free(at);
     }
-    mem_free(directory);
 }
 
 /* `entry` is NAMESPACE_NAME_UID. */
@@ -312,7 +295,7 @@ static void on_pod(void *arg, const char *uid)
     if (strcmp(uid, HOST_TRIAL_DIRECTORY) == 0)
         return;
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const char *directory = arena_printf(&s->arena, "%s/run/%s", s->o->root, uid);
 
     if (describe_pod(s, d, directory, uid)) {
@@ -327,18 +310,16 @@ static void on_pod(void *arg, const char *uid)
     }
 
     arena_clear(&s->arena);
-    json_doc_free(d);
 }
 
 int recovery_find(const struct recovery_options *o, struct err *reterr)
 {
     struct search s = {.o = o};
-    char *directory = mem_printf("%s/run", o->root);
+    SCOPED_TEXT char *directory = mem_printf("%s/run", o->root);
     log_links_sweep(o->root);
     leases_sweep(o->root, o->env->log);
     int rv = host_mkdirs(directory, 0700, reterr);
     if (rv == 0)
         rv = host_list(directory, on_pod, &s, reterr);
-    mem_free(directory);
     return rv;
 }

@@ -38,9 +38,8 @@
 
 static void node_credentials_read(const struct runtime_place *p, struct buf *out)
 {
-    char *path = host_kubelet_file(p->root, "config.json");
+    SCOPED_TEXT char *path = host_kubelet_file(p->root, "config.json");
     (void)host_read_file(path, 0, CREDENTIALS_FILE_BYTES_MAX, out, NULL); /* usually missing */
-    mem_free(path);
 }
 
 static bool has_apparmor_parser(struct env *env)
@@ -100,7 +99,7 @@ static void complete(struct deferred *d)
     struct runtime_call *request = w->request;
     const struct err err = w->err;
     const int status = w->status;
-    struct buf output = w->run.output; /* lent to `done` */
+    SCOPED(buf_release) struct buf output = w->run.output; /* lent to `done` */
     runtime_counts_add(w->counts, request->verb, status, clock_monotonic_ns(&env->clock) - w->began_ns);
     list_remove(&w->link);
     loop_timer_stop(&env->loop, &w->timer);
@@ -111,7 +110,6 @@ static void complete(struct deferred *d)
     arena_clear(&arena);
     request->impl = NULL;
     request->done(request, status, status == 0 ? NULL : &err);
-    buf_release(&output);
 }
 
 void runtime_work_finish(struct runtime_work *w, int status)
@@ -179,10 +177,8 @@ char *runtime_work_attempt_directory(struct runtime_work *w, unsigned attempt)
 char *runtime_log_directory(const char *root, const char *namespace, const char *name, const char *uid,
                             const char *container)
 {
-    char *pod = log_pod_directory(namespace, name, uid);
-    char *path = mem_printf("%s/logs/pods/%s%s%s", root, pod, *container == '\0' ? "" : "/", container);
-    mem_free(pod);
-    return path;
+    SCOPED_TEXT char *pod = log_pod_directory(namespace, name, uid);
+    return mem_printf("%s/logs/pods/%s%s%s", root, pod, *container == '\0' ? "" : "/", container);
 }
 
 char *runtime_seccomp_path(const char *root, const struct pod_container *c)
@@ -216,7 +212,7 @@ struct slice runtime_words(const struct buf *text)
 
 int runtime_work_pod_write(struct runtime_work *w, const char *address)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *object = json_new_object(d);
     const struct pod *p = w->request->pod;
     json_set_str(d, object, "namespace", p->namespace);
@@ -224,9 +220,7 @@ int runtime_work_pod_write(struct runtime_work *w, const char *address)
     json_set_str(d, object, "uid", p->uid);
     json_set_int(d, object, "qos", (int64_t)p->qos);
     json_set_str(d, object, "address", address);
-    int rv = host_json_write(runtime_work_pod_directory(w, "/pod.json"), object, 0640, &w->err);
-    json_doc_free(d);
-    return rv;
+    return host_json_write(runtime_work_pod_directory(w, "/pod.json"), object, 0640, &w->err);
 }
 
 const char *runtime_work_hostname(struct runtime_work *w)
@@ -263,7 +257,7 @@ static int node_resolver_read(const char *configured, struct buf *out, struct er
 /* If the node lacks these files, nothing is inherited from it. */
 int runtime_work_etc_write(struct runtime_work *w)
 {
-    struct buf hosts = {0}, resolver = {0}, node_hosts = {0}, node_resolver = {0};
+    SCOPED(buf_release) struct buf hosts = {0}, resolver = {0}, node_hosts = {0}, node_resolver = {0};
     char *hostname = arena_printf(&w->arena, "%s\n", runtime_work_hostname(w));
     struct pod_etc_options o = {.pod = w->request->pod,
                                 .address = w->request->address,
@@ -285,10 +279,6 @@ int runtime_work_etc_write(struct runtime_work *w)
         rv = host_mkdirs(runtime_work_pod_directory(w, "/etc"), 0755, &w->err);
     for (size_t i = 0; i < ARRAY_LEN(files) && rv == 0; i++)
         rv = host_write_file(runtime_work_pod_directory(w, files[i].path), files[i].content, 0644, &w->err);
-    buf_release(&hosts);
-    buf_release(&resolver);
-    buf_release(&node_hosts);
-    buf_release(&node_resolver);
     return rv;
 }
 
@@ -408,10 +398,9 @@ void runtime_work_remove(struct runtime_work *w, const char *const *paths,
 void runtime_work_pod_remove(struct runtime_work *w, void (*then)(struct runtime_work *w, int status))
 {
     const struct pod *p = w->request->pod;
-    char *logs = runtime_log_directory(w->place->root, p->namespace, p->name, p->uid, "");
+    SCOPED_TEXT char *logs = runtime_log_directory(w->place->root, p->namespace, p->name, p->uid, "");
     const char *paths[] = {runtime_work_pod_directory(w, ""), arena_strdup(&w->arena, slice_str(logs)), NULL};
     const struct log_link links = log_link_of(w, NULL, 0);
-    mem_free(logs);
     log_links_remove(&links);
     runtime_work_remove(w, paths, then);
 }
@@ -437,10 +426,8 @@ int runtime_work_cgroup_limit(struct runtime_work *w, const char *cgroup_root)
 int runtime_work_resize_check(struct runtime_work *w, const char *cgroup_root, const char *name)
 {
     const struct pod_container *c = runtime_work_container(w);
-    char *path = cgroup_path_of(cgroup_root, w->request->pod, name);
-    const int rv = cgroup_memory_check(path, c->name, pod_container_limits(c).memory_limit_bytes, &w->err);
-    mem_free(path);
-    return rv;
+    SCOPED_TEXT char *path = cgroup_path_of(cgroup_root, w->request->pod, name);
+    return cgroup_memory_check(path, c->name, pod_container_limits(c).memory_limit_bytes, &w->err);
 }
 
 /* A volume in memory is mounted only among the pod's mounts. */
@@ -472,13 +459,10 @@ struct environment_facts runtime_work_facts(const struct runtime_work *w)
 
 struct slice runtime_work_credentials(struct runtime_work *w)
 {
-    struct buf own = {0}, all = {0};
+    SCOPED(buf_release) struct buf own = {0}, all = {0};
     node_credentials_read(w->place, &own);
     credentials_build(w->request->pod, w->request->fetched, buf_slice(&own), &all);
-    struct slice copy = arena_slice(&w->arena, buf_slice(&all));
-    buf_release(&own);
-    buf_release(&all);
-    return copy;
+    return arena_slice(&w->arena, buf_slice(&all));
 }
 
 /* --- volumes --- */
@@ -625,12 +609,11 @@ void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runt
         paths[n++] = directory;
     }
     if (attempt >= ATTEMPTS_KEPT) {
-        char *logs = runtime_log_directory(w->place->root, p->namespace, p->name, p->uid, name);
+        SCOPED_TEXT char *logs = runtime_log_directory(w->place->root, p->namespace, p->name, p->uid, name);
         log = arena_printf(&w->arena, "%s/%u.log", logs, attempt - ATTEMPTS_KEPT);
         const struct log_link link = log_link_of(w, name, attempt - ATTEMPTS_KEPT);
         log_links_remove(&link);
         paths[n++] = runtime_work_attempt_directory(w, attempt - ATTEMPTS_KEPT);
-        mem_free(logs);
     }
     paths[n] = NULL;
     w->checked = then;
@@ -669,7 +652,7 @@ int runtime_work_binds(struct runtime_work *w, struct binds *b)
 
 int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attempt *a)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *object = json_new_object(d);
     json_set_str(d, object, "id", a->id);
     json_set_str(d, object, "boot", w->place->facts.boot_id);
@@ -684,20 +667,17 @@ int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attem
     if (runtime_work_container(w)->message_from_log)
         json_set_str(d, object, "messageLog", a->log_file);
     int rv = host_json_write(arena_printf(&w->arena, "%s/meta.json", a->directory), object, 0640, &w->err);
-    json_doc_free(d);
     const struct log_link link = log_link_of(w, runtime_work_container(w)->name, w->request->attempt);
     return rv < 0 ? rv : log_links_add(&link, a->id, &w->err);
 }
 
 int runtime_work_stop_signal(const char *directory)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *meta = NULL;
     (void)host_list_read(directory, "meta", RUNTIME_STATE_BYTES_MAX, d, &meta,
                          NULL); /* if it is unreadable, the default applies */
-    const int signal = (int)json_int_at(meta, "stopSignal", SIGTERM);
-    json_doc_free(d);
-    return signal;
+    return (int)json_int_at(meta, "stopSignal", SIGTERM);
 }
 
 static bool has_secret_variables(const struct pod_container *c)

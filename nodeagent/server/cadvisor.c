@@ -316,7 +316,7 @@ static const struct {
 static void read_memory(struct row *r, const char *path, struct buf *text)
 {
     const int version = host_cgroup_version();
-    struct buf charged = {0};
+    SCOPED(buf_release) struct buf charged = {0};
     uint64_t n;
     if (read_file("memory", path, version == 2 ? "memory.current" : "memory.usage_in_bytes", &charged))
         set(r, MEMORY_USAGE, strtoull(charged.data, NULL, 10));
@@ -331,7 +331,6 @@ static void read_memory(struct row *r, const char *path, struct buf *text)
         read_number(r, MEMORY_SWAP, "memory", path, "memory.swap.current", text);
     else
         read_number(r, MEMORY_KERNEL, "memory", path, "memory.kmem.usage_in_bytes", text);
-    buf_release(&charged);
 }
 
 static void read_peaks(struct row *r, const char *path, struct buf *text)
@@ -392,7 +391,7 @@ static const char *device_name(struct rows *all, const struct usage_io *io)
     char *name = map_get(&all->devices, slice_str(file));
     if (name != NULL)
         return name;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const char *at =
         host_read_file(file, 0, 4096, &text, NULL) == 0 && text.size > 0 ? strstr(text.data, "DEVNAME=") : NULL;
     if (at != NULL)
@@ -400,7 +399,6 @@ static const char *device_name(struct rows *all, const struct usage_io *io)
     name = at == NULL ? mem_printf("%u:%u", io->major, io->minor)
                       : mem_printf("/dev/%.*s", (int)strcspn(at, "\n\"\\"), at);
     (void)map_put(&all->devices, slice_str(file), name);
-    buf_release(&text);
     return name;
 }
 
@@ -538,14 +536,13 @@ static void measure(struct rows *all, const struct nodeagent *a, const struct po
     }
     if (!runs)
         return;
-    char *path = cgroup_path_of(agent_runtime_cgroup_root(a), p, NULL);
+    SCOPED_TEXT char *path = cgroup_path_of(agent_runtime_cgroup_root(a), p, NULL);
     struct row *r = add(all, p, path, "", "", "");
     read_cpu(r, path, text);
     read_memory(r, path, text);
     read_pressure(r, path);
     if (stats_read_network(a, p, text)) /* cAdvisor has these on the sandbox, so queries ask for an image or name */
         add_interfaces(all, add(all, p, path, "", p->uid, "pause")->labels, buf_slice(text));
-    mem_free(path);
 }
 
 static void print_family(struct rows *all, size_t f, struct buf *out)

@@ -8,21 +8,19 @@
 
 static void send_frame(struct channel_link *l, enum websocket_opcode opcode, struct slice head, struct slice payload)
 {
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     websocket_frame(opcode, head, payload, &out);
     http_tunnel_write(&l->tunnel, buf_slice(&out));
-    buf_release(&out);
 }
 
 void channel_link_write(struct channel_link *l, unsigned channel, struct slice bytes)
 {
     const char head = (char)(l->base64 ? '0' + channel : channel);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (l->base64)
         base64_append(&text, bytes);
     send_frame(l, l->base64 ? WEBSOCKET_TEXT : WEBSOCKET_BINARY, slice_of(&head, 1),
                l->base64 ? buf_slice(&text) : bytes);
-    buf_release(&text);
 }
 
 void channel_link_leave(struct channel_link *l, unsigned code, const char *text)

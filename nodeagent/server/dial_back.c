@@ -156,7 +156,7 @@ static void on_event(struct kube_stream *s, struct slice type, struct slice obje
     struct dial_back *b = container_of(s, struct dial_back, stream);
     if (!slice_is(type, REVERSE_TUNNEL_DIAL))
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *request = NULL;
     const int rv = json_parse(d, object, &request, NULL);
     const struct slice master = rv == 0 ? json_string_at(request, "master") : SLICE("");
@@ -166,7 +166,6 @@ static void on_event(struct kube_stream *s, struct slice type, struct slice obje
         log_warn(b->env->log, "too many reverse tunnels are open", "limit=%d", CONNECTIONS_MAX);
     else
         connection_open(b, master, json_int_at(request, "id", 0));
-    json_doc_free(d);
 }
 
 static void on_stream_closed(struct kube_stream *s, int status, const struct err *why)

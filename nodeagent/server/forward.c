@@ -314,7 +314,7 @@ struct offer {
 /* Reads every `port` parameter of the query. Each is a comma-separated list. */
 static int ports_read(struct slice query, struct offer *o, struct err *reterr)
 {
-    struct buf scratch = {0};
+    SCOPED(buf_release) struct buf scratch = {0};
     struct slice list;
     int rv = 0;
     while (rv == 0 && query.size > 0) {
@@ -330,7 +330,6 @@ static int ports_read(struct slice query, struct offer *o, struct err *reterr)
                 o->ports[o->port_count++] = port;
         }
     }
-    buf_release(&scratch);
     return rv == 0 && o->port_count == 0 ? err_set(reterr, ERR_BAD_REQUEST, "query parameter \"port\" is required")
                                          : rv;
 }

@@ -17,10 +17,8 @@ static char *name_of(const struct log_reader *r, int age)
 
 static bool is_there(const struct log_reader *r, int age, struct host_stat *ret)
 {
-    char *name = name_of(r, age);
-    bool there = host_stat(name, ret) == 0;
-    mem_free(name);
-    return there;
+    SCOPED_TEXT char *name = name_of(r, age);
+    return host_stat(name, ret) == 0;
 }
 
 /* The rotation number of the current file: 0 is the newest; -1: it was deleted, or does not exist yet. */
@@ -91,7 +89,7 @@ bool log_reader_seek(struct log_reader *r)
     const int age = age_of(r);
     const uint64_t end = r->offset;
     const size_t size = (size_t)MIN(end, (uint64_t)SEEK_BYTES);
-    struct buf bytes = {0};
+    SCOPED(buf_release) struct buf bytes = {0};
     bool moved = false;
 
     r->offset -= size;
@@ -102,7 +100,6 @@ bool log_reader_seek(struct log_reader *r)
         seek_in(r, buf_slice(&bytes));
     else if (!moved) /* the file begins here, or is gone */
         r->newlines_to_seek = 0;
-    buf_release(&bytes);
     return r->newlines_to_seek > 0;
 }
 

@@ -190,11 +190,10 @@ static struct http_exchange *check_end(struct check *c)
 
 static void forbid(struct check *c)
 {
-    char *text = mem_printf("Forbidden (user=%.*s, verb=%s, resource=nodes, subresource(s)=[%s%s])\n",
-                            SLICE_ARGS(json_string_at(c->user, "username")), c->verb, c->subresources[0],
-                            c->subresources[1] == NULL ? "" : " proxy");
+    SCOPED_TEXT char *text = mem_printf("Forbidden (user=%.*s, verb=%s, resource=nodes, subresource(s)=[%s%s])\n",
+                                        SLICE_ARGS(json_string_at(c->user, "username")), c->verb, c->subresources[0],
+                                        c->subresources[1] == NULL ? "" : " proxy");
     server_respond(check_end(c), 403, text);
-    mem_free(text);
 }
 
 static void review(struct check *c, const struct review_kind *kind, struct json *spec);
@@ -247,7 +246,7 @@ static void review(struct check *c, const struct review_kind *kind, struct json 
 {
     struct server_auth *s = c->auth;
     struct json *object = json_new_object(c->doc);
-    struct buf body = {0};
+    SCOPED(buf_release) struct buf body = {0};
     json_set(c->doc, object, "spec", spec);
     json_print(object, &body);
     c->kind = kind;
@@ -263,7 +262,6 @@ static void review(struct check *c, const struct review_kind *kind, struct json 
         c->call = (struct kube_call){.done = reviewed, .data = c, .gives_up = true, .body_bytes_max = REVIEW_BYTES_MAX};
         kube_create(s->options.client, &c->call, kind->path, buf_slice(&body));
     }
-    buf_release(&body);
 }
 
 static void on_gone(struct http_exchange *x) { ((struct check *)x->data)->x = NULL; }

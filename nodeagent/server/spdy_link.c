@@ -7,11 +7,10 @@
 
 static void send(struct spdy_link *l, struct buf *frames)
 {
-    struct buf message = {0};
+    SCOPED(buf_release) struct buf message = {0};
     if (l->in_websocket)
         websocket_frame(WEBSOCKET_BINARY, (struct slice){0}, buf_slice(frames), &message);
     http_tunnel_write(&l->tunnel, buf_slice(l->in_websocket ? &message : frames));
-    buf_release(&message);
     buf_release(frames);
 }
 
@@ -30,12 +29,11 @@ void spdy_link_pause(struct spdy_link *l, bool paused) { http_tunnel_pause(&l->t
 
 void spdy_link_close(struct spdy_link *l)
 {
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     if (l->in_websocket && !l->over) {
         websocket_close_frame(WEBSOCKET_NORMAL, "", &out);
         http_tunnel_write(&l->tunnel, buf_slice(&out));
     }
-    buf_release(&out);
     l->over = true;
     http_tunnel_close(&l->tunnel, true);
 }
@@ -106,7 +104,7 @@ static void on_read(struct http_tunnel *t, struct slice bytes)
     }
     websocket_feed(&l->decoder, bytes);
     while (!l->over && (rv = websocket_next(&l->decoder, &m, NULL)) == 1) {
-        struct buf out = {0};
+        SCOPED(buf_release) struct buf out = {0};
         if (m.opcode == WEBSOCKET_BINARY)
             take(l, m.payload);
         else if (m.opcode == WEBSOCKET_PING)
@@ -115,7 +113,6 @@ static void on_read(struct http_tunnel *t, struct slice bytes)
             leave(l);
         if (out.size > 0)
             http_tunnel_write(t, buf_slice(&out));
-        buf_release(&out);
     }
     if (rv < 0)
         leave(l);

@@ -121,11 +121,10 @@ static void print_processes(const struct nodeagent *a, const struct pod_worker *
     for (size_t i = 0; i < p->container_count; i++) {
         if (!pod_worker_runs(w, p->containers[i].name))
             continue;
-        char *cgroup = agent_runtime_cgroup(a, w, p->containers[i].name);
+        SCOPED_TEXT char *cgroup = agent_runtime_cgroup(a, w, p->containers[i].name);
         uint64_t count;
         if (stats_count_processes(cgroup, text, &count))
             sum += count;
-        mem_free(cgroup);
     }
     buf_printf(out, ",\"process_stats\":{\"process_count\":%" PRIu64 "}", sum);
 }
@@ -175,10 +174,9 @@ static void respond(struct pod_walk *walk)
     const bool is_text = r->form == STATS_RESOURCE_METRICS;
     const struct http_header type = {
         SLICE("Content-Type"), slice_str(is_text ? "text/plain; version=0.0.4; charset=utf-8" : "application/json")};
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     (is_text ? usage_print_metrics : usage_print_summary)(&r->report, &out);
     http_respond(r->x, 200, &type, 1, buf_slice(&out), NULL);
-    buf_release(&out);
     request_free(r);
 }
 

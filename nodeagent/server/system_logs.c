@@ -44,7 +44,7 @@ static void free_if_closed(struct system_logs *s)
 /* The location is relative, so that it also holds behind the API server's proxy. */
 static void redirect(struct http_exchange *x)
 {
-    struct buf location = {0};
+    SCOPED(buf_release) struct buf location = {0};
     struct slice rest = x->request.path, name = {0};
     while (rest.size > 0)
         name = slice_cut(&rest, '/');
@@ -52,7 +52,6 @@ static void redirect(struct http_exchange *x)
     buf_append_char(&location, '/');
     const struct http_header header = {SLICE("Location"), buf_slice(&location)};
     http_respond(x, 301, &header, 1, SLICE(""), NULL);
-    buf_release(&location);
 }
 
 /* Containers write these files, so a browser must never take one for HTML. */

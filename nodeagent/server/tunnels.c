@@ -150,7 +150,7 @@ static bool destination_read(const char *text, struct ip *ret)
 
 void tunnels_serve(struct nodeagent *a, struct http_exchange *x, struct slice destination)
 {
-    char *address = mem_slice_dup(destination);
+    SCOPED_TEXT char *address = mem_slice_dup(destination);
     const struct pod *p;
     struct ip ip;
     if (a->tunnels == NULL) {
@@ -165,7 +165,6 @@ void tunnels_serve(struct nodeagent *a, struct http_exchange *x, struct slice de
         server_respond(x, 404, "no pod of this node has this address\n");
     else
         tunnel_begin(a->tunnels, x, slice_str(p->namespace), address);
-    mem_free(address);
 }
 
 void tunnels_close(struct nodeagent *a, void (*closed)(void *agent))

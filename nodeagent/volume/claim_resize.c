@@ -59,17 +59,15 @@ void claim_resize_write(struct kube_client *client, struct kube_call *call, stru
                         const struct json *claim, struct json *status, const char *state)
 {
     struct json *body = json_new_object(d);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     json_set(d, json_ensure_object(d, status, "allocatedResourceStatuses"), "storage",
              state == NULL ? json_new_null(d) : json_new_str(d, state));
     json_set(d, body, "status", status);
     json_set_string(d, json_ensure_object(d, body, "metadata"), "resourceVersion",
                     json_string_at(claim, "metadata.resourceVersion"));
     json_print(body, &text);
-    char *path = kube_path("/api/v1/namespaces/%.*s/persistentvolumeclaims/%.*s/status",
-                           SLICE_ARGS(json_string_at(claim, "metadata.namespace")),
-                           SLICE_ARGS(json_string_at(claim, "metadata.name")));
+    SCOPED_TEXT char *path = kube_path("/api/v1/namespaces/%.*s/persistentvolumeclaims/%.*s/status",
+                                       SLICE_ARGS(json_string_at(claim, "metadata.namespace")),
+                                       SLICE_ARGS(json_string_at(claim, "metadata.name")));
     kube_patch(client, call, path, KUBE_PATCH_MERGE, buf_slice(&text));
-    mem_free(path);
-    buf_release(&text);
 }

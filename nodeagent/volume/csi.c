@@ -199,10 +199,8 @@ static bool may_require_republish(const struct csi *s, const char *driver)
         return true;
 
     struct object *o = informer_get(s->objects, slice_str(driver));
-    struct json_doc *d = json_doc_new();
-    const bool is_required = o != NULL && json_bool_at(object_tree(o, d), "spec.requiresRepublish", false);
-    json_doc_free(d);
-    return is_required;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    return o != NULL && json_bool_at(object_tree(o, d), "spec.requiresRepublish", false);
 }
 
 /* NULL: the volume needs nothing, so its pod waits neither for the driver nor for other pods. */
@@ -567,10 +565,9 @@ static uint64_t update_period_ms(void *arg, const char *driver)
     if (s->objects == NULL)
         s->objects = informer_new(s->client, &(struct informer_options){.path = "/apis/storage.k8s.io/v1/csidrivers"});
     struct object *o = informer_get(s->objects, slice_str(driver));
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const int64_t seconds =
         o == NULL ? 0 : json_int_at(object_tree(o, d), "spec.nodeAllocatableUpdatePeriodSeconds", 0);
-    json_doc_free(d);
     return (uint64_t)MIN(MAX(seconds, 0), (int64_t)INT32_MAX) * 1000;
 }
 

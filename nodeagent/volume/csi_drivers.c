@@ -151,11 +151,10 @@ static int labels_check(const struct csi_driver *driver, const struct json *labe
 static int topology_check(const struct entry *e, struct err *reterr)
 {
     const struct csi_driver *other;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     int rv = labels_check(&e->driver, json_at(e->all->o.node_object(e->all->o.arg, d), "metadata.labels"), reterr);
     for (size_t i = 0; rv == 0 && (other = csi_drivers_next(e->all, &i)) != NULL;)
         rv = labels_check(&e->driver, other->topology, reterr);
-    json_doc_free(d);
     return rv;
 }
 

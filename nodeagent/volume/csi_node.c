@@ -89,7 +89,7 @@ struct json *csi_node_metadata(struct json_doc *doc, const struct csi_drivers *d
     struct json *meta = json_new_object(doc), *ids = json_new_object(doc);
     struct json *annotations = json_ensure_object(doc, meta, "annotations");
     const struct csi_driver *driver;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     for (size_t i = 0; (driver = csi_drivers_next(d, &i)) != NULL;) {
         struct json_iterator at = json_iterate(driver->topology);
         json_set_str(doc, ids, driver->name, driver->node_id);
@@ -99,7 +99,6 @@ struct json *csi_node_metadata(struct json_doc *doc, const struct csi_drivers *d
     json_print(ids, &text);
     json_set(doc, annotations, CSI_NODE_IDS,
              json_size(ids) == 0 ? json_new_null(doc) : json_new_string(doc, buf_slice(&text)));
-    buf_release(&text);
     return meta;
 }
 
@@ -147,7 +146,7 @@ static void rest(struct csi_node *n, uint64_t how_long_ms)
 
 static void node_take(struct csi_node *n, struct slice body)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *node = NULL;
     (void)json_parse(d, body, &node, NULL); /* without a UID the next request is rejected */
     struct slice uid = json_string_at(node, "metadata.uid");
@@ -156,7 +155,6 @@ static void node_take(struct csi_node *n, struct slice body)
     buf_reset(&n->metadata);
     if (json_at(node, "metadata") != NULL)
         json_print(json_at(node, "metadata"), &n->metadata);
-    json_doc_free(d);
 }
 
 static void on_done(struct kube_call *call, int status, struct slice body, const struct err *why)
@@ -214,17 +212,16 @@ static void label(struct csi_node *n, struct json_doc *d, const char *path)
         return;
     }
 
-    struct buf body = {0};
+    SCOPED(buf_release) struct buf body = {0};
     json_print(patch, &body);
     kube_patch(n->client, &n->call, path, KUBE_PATCH_MERGE, buf_slice(&body));
-    buf_release(&body);
 }
 
 static void step(struct csi_node *n)
 {
-    struct json_doc *d = json_doc_new();
-    struct buf body = {0};
-    char *node = kube_path("/api/v1/nodes/%s", n->name), *own = kube_path(CSI_NODES "/%s", n->name);
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf body = {0};
+    SCOPED_TEXT char *node = kube_path("/api/v1/nodes/%s", n->name), *own = kube_path(CSI_NODES "/%s", n->name);
     n->call = (struct kube_call){.done = on_done, .data = n};
     if (n->state != FIND && n->state != LABEL)
         json_print(object_of(n, d), &body);
@@ -234,10 +231,6 @@ static void step(struct csi_node *n)
     case LABEL: label(n, d, node); break;
     default: kube_patch(n->client, &n->call, own, KUBE_PATCH_MERGE, buf_slice(&body));
     }
-    buf_release(&body);
-    json_doc_free(d);
-    mem_free(node);
-    mem_free(own);
 }
 
 static void on_timer(struct timer *t)

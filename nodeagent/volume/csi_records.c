@@ -31,11 +31,10 @@ char *csi_records_staging(struct arena *arena, const char *directory, const char
 
 char *csi_records_follow(struct arena *arena, char *path)
 {
-    struct buf target = {0};
+    SCOPED(buf_release) struct buf target = {0};
     if (host_entry_at(path) == HOST_ENTRY_PLAIN && host_read_link(path, &target) == 0 &&
         strstr(target.data, DEVICES) != NULL) /* a driver may publish a link of its own */
         path = arena_strdup(arena, buf_slice(&target));
-    buf_release(&target);
     return path;
 }
 
@@ -109,7 +108,7 @@ size_t csi_records_users(const struct csi_records *r, const char *driver, const 
 static int record_write(const struct csi_records *r, const struct csi_record *texts, bool refused, struct err *reterr)
 {
     struct arena arena = {0};
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *o = json_new_object(d);
     json_set_str(d, o, "specVolID", texts->volume);
     json_set_str(d, o, "volumeHandle", texts->handle);
@@ -122,7 +121,6 @@ static int record_write(const struct csi_records *r, const struct csi_record *te
     const char *directory = directory_of(&arena, r->directory, texts->uid, texts->volume);
     const int rv =
         host_json_replace(arena_printf(&arena, "%s/" RECORD_FILE, directory), o, 0600, FILE_WRITE_SOON, reterr);
-    json_doc_free(d);
     arena_clear(&arena);
     return rv;
 }
@@ -275,12 +273,11 @@ static bool discard_if_emptied(struct reading *r, const char *directory, const c
 static void read_volume(void *arg, const char *name)
 {
     struct reading *r = arg;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const char *directory = directory_of(&r->arena, r->records->directory, r->uid, name);
     const char *path = arena_printf(&r->arena, "%s/" RECORD_FILE, directory);
     if (!record_read(r, d, path, name) && !discard_if_emptied(r, directory, path))
         r->odd(r->arg, path);
-    json_doc_free(d);
 }
 
 static void read_pod(void *arg, const char *name)

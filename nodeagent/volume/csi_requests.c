@@ -81,12 +81,11 @@ struct json *csi_publish_request(struct json_doc *d, const struct csi_volume *v)
     json_set_str(d, r, "target_path", v->target);
     json_set_bool(d, r, "readonly", v->read_only);
     if (v->tokens != NULL) {
-        struct buf text = {0};
+        SCOPED(buf_release) struct buf text = {0};
         json_print(v->tokens, &text);
         const char *place =
             json_bool_at(v->object, "spec.serviceAccountTokenInSecrets", false) ? "secrets" : "volume_context";
         json_set_string(d, json_ensure_object(d, r, place), POD_INFO "serviceAccount.tokens", buf_slice(&text));
-        buf_release(&text);
     }
     if (!json_bool_at(v->object, "spec.podInfoOnMount", false))
         return r;

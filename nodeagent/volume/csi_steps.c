@@ -46,9 +46,8 @@ static void fetch_attachment(struct csi_task *t)
 
 static void fetch_node(struct csi_task *t)
 {
-    char *path = kube_path("/api/v1/nodes/%s", t->csi->node);
+    SCOPED_TEXT char *path = kube_path("/api/v1/nodes/%s", t->csi->node);
     object_ask(t, CSI_OBJECT_NODE, path);
-    mem_free(path);
 }
 
 static const struct json *secret_ref(const struct csi_task *t, enum csi_object which)
@@ -65,10 +64,9 @@ static void fetch_secret(struct csi_task *t, enum csi_object which)
     const struct json *ref = secret_ref(t, which);
     const struct slice namespace =
         t->v.ephemeral ? slice_str(t->call->pod->namespace) : json_string_at(ref, "namespace");
-    char *path = kube_path("/api/v1/namespaces/%.*s/secrets/%.*s", SLICE_ARGS(namespace),
-                           SLICE_ARGS(json_string_at(ref, "name")));
+    SCOPED_TEXT char *path = kube_path("/api/v1/namespaces/%.*s/secrets/%.*s", SLICE_ARGS(namespace),
+                                       SLICE_ARGS(json_string_at(ref, "name")));
     object_ask(t, which, path);
-    mem_free(path);
 }
 
 static void fetch_stage_secret(struct csi_task *t) { fetch_secret(t, CSI_OBJECT_STAGE_SECRET); }
@@ -403,12 +401,11 @@ static void unpublish(struct csi_task *t)
 /* The driver's unmount would succeed and flush nothing. It may then disconnect a disk that is still written to. */
 static int other_mounts_check(const struct csi_task *t, struct err *reterr)
 {
-    struct buf other = {0};
+    SCOPED(buf_release) struct buf other = {0};
     const char *ending = strstr(t->v.staging, "/plugins/kubernetes.io/");
     int rv = 0;
     if (ending != NULL && host_volume_other_mount(ending, &other))
         rv = err_set(reterr, ERR_BUSY, "the volume is still mounted at %.300s: unmount that", other.data);
-    buf_release(&other);
     return rv;
 }
 

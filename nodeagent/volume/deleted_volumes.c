@@ -12,9 +12,8 @@
 static struct json *rename_request(const char *name, int64_t expiry_s, struct json_doc *d)
 {
     struct json *request = json_new_object(d);
-    char *entry = mem_printf("%lld-%s", (long long)expiry_s, name);
+    SCOPED_TEXT char *entry = mem_printf("%lld-%s", (long long)expiry_s, name);
     json_set_str(d, request, "as", entry);
-    mem_free(entry);
     return request;
 }
 

@@ -18,7 +18,7 @@
 static int directories_make(const char *root, const char *uid, const char *below, unsigned mode, struct err *reterr)
 {
     struct host_stat st;
-    char *path = mem_printf("%s/kubelet/pods/%s/%s", root, uid, below);
+    SCOPED_TEXT char *path = mem_printf("%s/kubelet/pods/%s/%s", root, uid, below);
     int rv = 0;
     const bool exists = host_stat(path, &st) == 0;
     for (char *at = path + strlen(path) - strlen(below) - 1; !exists && rv == 0 && at != NULL;
@@ -29,7 +29,6 @@ static int directories_make(const char *root, const char *uid, const char *below
     }
     if (!exists && rv == 0)
         rv = host_mkdirs(path, mode, reterr);
-    mem_free(path);
     return rv;
 }
 
@@ -56,13 +55,11 @@ struct messages {
 static void message_link(struct messages *m, unsigned long attempt)
 {
     struct host_stat st;
-    char *file = mem_printf("%s/%lu/termination-log", m->attempts, attempt);
-    char *link = mem_printf("%s/%08lx", m->links, attempt);
+    SCOPED_TEXT char *file = mem_printf("%s/%lu/termination-log", m->attempts, attempt);
+    SCOPED_TEXT char *link = mem_printf("%s/%08lx", m->links, attempt);
     const int rv =
         host_stat(file, &st) == 0 ? host_hard_link(file, link, m->reterr) : host_remove_empty(link, m->reterr);
     m->status = rv < 0 ? rv : m->status;
-    mem_free(file);
-    mem_free(link);
 }
 
 static void on_attempt(void *arg, const char *name) { message_link(arg, strtoul(name, NULL, 10)); }

@@ -63,13 +63,12 @@ static void on_written(struct kube_call *call, int status, struct slice body, co
 
 static void claim_write(struct local_resize *r)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *claim = claim_of(r->fetched, &r->real);
     r->state = LOCAL_RESIZE_WRITING;
     r->call = (struct kube_call){.done = on_written, .data = r};
     claim_resize_write(r->client, &r->call, d, claim, claim_resize_finished(d, claim, spec_of(r->fetched, &r->real)),
                        NULL);
-    json_doc_free(d);
 }
 
 static void on_grown(struct proc_run *run, int status, const struct proc_exit *exit)

@@ -33,19 +33,18 @@ void volume_metrics_observe(struct metrics *m, const char *plugin, const char *o
 {
     if (m == NULL || plugin == NULL)
         return;
-    char *name = mem_printf("storage_operation_duration_seconds{migrated=\"false\",operation_name=\"%s\",status=\"%s\","
-                            "volume_plugin=\"kubernetes.io/%s\"}",
-                            operation, status == 0 ? "success" : "fail-unknown", plugin);
+    SCOPED_TEXT char *name =
+        mem_printf("storage_operation_duration_seconds{migrated=\"false\",operation_name=\"%s\",status=\"%s\","
+                   "volume_plugin=\"kubernetes.io/%s\"}",
+                   operation, status == 0 ? "success" : "fail-unknown", plugin);
     metric_observe_ns(metrics_histogram(m, name, "Duration of an operation on one volume."), ns);
-    mem_free(name);
 }
 
 static void count(struct metrics *m, const char *plugin, const char *state, bool counts)
 {
-    char *name =
+    SCOPED_TEXT char *name =
         mem_printf("volume_manager_total_volumes{plugin_name=\"kubernetes.io/%s\",state=\"%s\"}", plugin, state);
     metric_add(metrics_gauge(m, name, "Volumes that pods need, and that they have."), counts);
-    mem_free(name);
 }
 
 void volume_metrics_count(struct metrics *m, const struct pod *p, const struct pod_data *fetched, bool wanted,

@@ -77,13 +77,11 @@ static int empty_source(const struct volumes *v, const struct pod_volume *volume
 
 bool volumes_id_read(const char *root, char ret[17])
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct err ignored;
-    char *path = mem_printf("%s/" VOLUMES_ID_FILE, root);
+    SCOPED_TEXT char *path = mem_printf("%s/" VOLUMES_ID_FILE, root);
     const bool found = host_read_file(path, 0, 64, &text, &ignored) >= 0 && text.size == 16;
     (void)snprintf(ret, 17, "%.16s", found ? text.data : "");
-    buf_release(&text);
-    mem_free(path);
     return found;
 }
 
@@ -92,13 +90,11 @@ void volumes_id_make(const char *root, struct random *random, char ret[17])
     struct err ignored; /* an agent must start on a full disk, too */
     if (volumes_id_read(root, ret))
         return;
-    char *directory = mem_printf("%s/" VOLUMES_MADE, root), *path = mem_printf("%s/" VOLUMES_ID_FILE, root);
+    SCOPED_TEXT char *directory = mem_printf("%s/" VOLUMES_MADE, root), *path = mem_printf("%s/" VOLUMES_ID_FILE, root);
     (void)snprintf(ret, 17, "%016llx", (unsigned long long)random_u64(random));
     if (host_mkdirs(directory, 0700, &ignored) != 0 ||
         host_replace_file(path, slice_str(ret), 0600, FILE_DURABLE, &ignored) != 0) /* the loop does not run yet */
         ret[0] = '\0';
-    mem_free(directory);
-    mem_free(path);
 }
 
 bool volumes_is_disk(const struct volumes *v, const struct pod_volume *real)

@@ -22,25 +22,21 @@ int64_t pod_age_since_ms(const struct pod *p, const char *root, const char *boot
 {
     const int64_t now_ms = (int64_t)clock_monotonic_ms(clock);
     int64_t since_ms = now_ms - age_by_status_ms(p, clock_wall_ms(clock));
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *record = NULL;
-    char *path = mem_printf(RECORD_PATH, root, p->uid);
+    SCOPED_TEXT char *path = mem_printf(RECORD_PATH, root, p->uid);
     if (host_json_read(path, RECORD_BYTES_MAX, d, &record, NULL) == 0 &&
         slice_is(json_string_at(record, "boot"), boot_id))
         since_ms = json_int_at(record, "sinceMs", since_ms);
-    mem_free(path);
-    json_doc_free(d);
     return MIN(since_ms, now_ms);
 }
 
 void pod_age_record(const struct pod *p, const char *root, const char *boot_id, int64_t since_ms)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *record = json_new_object(d);
-    char *path = mem_printf(RECORD_PATH, root, p->uid);
+    SCOPED_TEXT char *path = mem_printf(RECORD_PATH, root, p->uid);
     json_set_str(d, record, "boot", boot_id);
     json_set_int(d, record, "sinceMs", since_ms);
     (void)host_json_write(path, record, 0640, NULL); /* without it, the next agent uses startTime */
-    mem_free(path);
-    json_doc_free(d);
 }

@@ -35,8 +35,8 @@ void pod_metrics_container_ended(struct metrics *m, const struct pod_container *
 {
     if (c->ephemeral)
         return;
-    char *name = mem_printf("kubelet_terminated_containers_total{container_type=\"%s\",exit_code=\"%d\",reason=\"%s\"}",
-                            c->init ? "init_container" : "container", exit->code, pod_exit_reason(exit));
+    SCOPED_TEXT char *name =
+        mem_printf("kubelet_terminated_containers_total{container_type=\"%s\",exit_code=\"%d\",reason=\"%s\"}",
+                   c->init ? "init_container" : "container", exit->code, pod_exit_reason(exit));
     count(m, name, "Containers that have terminated.", 1);
-    mem_free(name);
 }

@@ -39,7 +39,7 @@ int pod_outcome_record(const struct pod *p, const struct pod_observed *o, const 
 {
     struct arena arena = {0};
     struct host_stat st;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const char *path = path_of(p, root, HOST_OUTCOME, &arena);
     ASSERT(pod_is_over(p, o));
 
@@ -47,7 +47,6 @@ int pod_outcome_record(const struct pod *p, const struct pod_observed *o, const 
     if (rv < 0 && host_stat(path, &st) == ERR_NOT_FOUND) /* a rename needs no space, and the age no longer matters */
         (void)host_rename(path_of(p, root, POD_AGE_FILE, &arena), path, NULL);
 
-    json_doc_free(d);
     arena_clear(&arena);
     return rv == ERR_NOT_FOUND ? 0 : rv;
 }
@@ -74,7 +73,7 @@ void pod_outcome_recall(const struct pod *p, struct pod_observed *o, const char 
 {
     struct arena arena = {0};
     struct host_stat st;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *record = NULL;
     const char *path = path_of(p, root, HOST_OUTCOME, &arena);
 
@@ -95,6 +94,5 @@ void pod_outcome_recall(const struct pod *p, struct pod_observed *o, const char 
     if (o->cleaned)
         o->sandbox = POD_SANDBOX_NONE;
 
-    json_doc_free(d);
     arena_clear(&arena);
 }

@@ -168,7 +168,7 @@ enum pod_resize pod_resize_decide(const struct pod_resize_rival *own, const stru
 
 void pod_resize_describe(const struct pod *p, bool wanted, int64_t generation, const char *error, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = json_new_object(d);
     for (size_t i = 0; i < p->own_count; i++) {
         const struct pod_container *c = &p->containers[i];
@@ -182,5 +182,4 @@ void pod_resize_describe(const struct pod *p, bool wanted, int64_t generation, c
     if (*error != '\0')
         json_set_str(d, all, "error", error);
     json_print(all, out);
-    json_doc_free(d);
 }

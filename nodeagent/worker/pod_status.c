@@ -300,7 +300,7 @@ static void unmet_gates(const struct builder *b, struct buf *out)
 
 static void put_ready_conditions(struct builder *b, struct json *conditions, const char *phase)
 {
-    struct buf message = {0}, gates = {0};
+    SCOPED(buf_release) struct buf message = {0}, gates = {0};
     bool over = strcmp(phase, "Succeeded") == 0;
     bool failed = strcmp(phase, "Failed") == 0 && !pod_is_cut_short(b->pod, b->observed);
     unready(b, false, "unready", &message);
@@ -312,8 +312,6 @@ static void put_ready_conditions(struct builder *b, struct json *conditions, con
     bool gated = gates.size > 0;
     put_condition(b, conditions, "Ready", ready && !gated, gated ? "ReadinessGatesNotReady" : reason, gated ? gates.data : text);
     put_condition(b, conditions, "ContainersReady", ready, reason, text);
-    buf_release(&message);
-    buf_release(&gates);
 }
 
 static const char *const own_types[] = {"PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled",
@@ -363,7 +361,7 @@ static bool withholds_outcome(const struct builder *b)
 static void put_conditions(struct builder *b, struct json *status, const char *phase)
 {
     struct json *conditions = json_new_array(b->d);
-    struct buf message = {0};
+    SCOPED(buf_release) struct buf message = {0};
     const bool over = strcmp(phase, "Succeeded") == 0, can_restart = pod_can_restart_all(b->pod);
     const bool was_initialized = slice_is(json_string_at(condition_find(b->o->previous, "Initialized"), "status"), "True");
     const bool initialized = pod_init_done(b->pod, b->observed) || was_initialized;
@@ -390,7 +388,6 @@ static void put_conditions(struct builder *b, struct json *status, const char *p
         if (!is_own(json_string(json_get(at.value, "type"))) && !(ends && slice_is(json_string(json_get(at.value, "type")), "DisruptionTarget")))
             json_append(conditions, json_copy(b->d, at.value));
     json_set(b->d, status, "conditions", conditions);
-    buf_release(&message);
 }
 
 /* --- the resources of the whole pod --- */
@@ -543,26 +540,23 @@ static struct pod_status_mark mark_of(const struct json *object)
     const struct json *status = json_get(object, "status");
     const struct json *parts[] = {json_get(status, "phase"), condition_find(status, "Ready"), json_get(status, "containerStatuses"),
                                   json_get(status, "initContainerStatuses"), json_get(status, "ephemeralContainerStatuses")};
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     for (size_t i = 0; i < ARRAY_LEN(parts); i++)
         if (parts[i] != NULL)
             json_print(parts[i], &text);
 
     const struct pod_status_mark mark = {version_of(object), hash_bytes(buf_slice(&text)), hash_bytes(json_string_at(status, "phase")),
                                          pod_status_is_final(object)};
-    buf_release(&text);
     return mark;
 }
 
 struct pod_status_mark pod_status_mark(struct slice object)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     (void)json_parse(d, object, &tree, NULL); /* the version is then unknown */
 
-    const struct pod_status_mark mark = mark_of(tree);
-    json_doc_free(d);
-    return mark;
+    return mark_of(tree);
 }
 
 bool pod_status_is_final(const struct json *object)

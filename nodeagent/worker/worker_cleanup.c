@@ -12,12 +12,11 @@ int worker_cleanup_record(struct pod_worker *w, struct err *reterr)
     if (w->cleanup.has_final_record || !pod_is_over_for_good(w->pod, &w->observed))
         return 0;
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *status = w->action.kind == POD_CLEAN ? worker_status_build(w, d) : NULL;
     const int rv = pod_outcome_record(w->pod, &w->observed, status, w->o->root, reterr);
 
     w->cleanup.has_final_record = rv == 0 && status != NULL;
-    json_doc_free(d);
     return rv;
 }
 

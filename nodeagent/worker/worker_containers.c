@@ -130,9 +130,8 @@ uint64_t worker_containers_show_backoff(struct pod_worker *w)
             }
             (void)snprintf(text, sizeof text, "Back-off pulling image \"%.200s\"",
                            w->images.unpulled != NULL ? w->images.unpulled : spec->image);
-            char *with_cause = mem_printf("%s: ErrImagePull: %s", text, c->message);
+            SCOPED_TEXT char *with_cause = mem_printf("%s: ErrImagePull: %s", text, c->message);
             worker_containers_set_reason(c, "ImagePullBackOff", with_cause);
-            mem_free(with_cause);
             worker_event(w, spec->name, false, "BackOff", "%s", text);
         }
         bool is_refusal = strcmp(c->reason, "RunContainerError") == 0 && c->start_backoff.retry_at_ms > now;

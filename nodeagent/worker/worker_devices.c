@@ -12,10 +12,9 @@ static void devices_prepared(struct pod_worker *w, int status, const struct err 
 {
     w->observed.devices_ready = status == 0;
     if (status == ERR_INVALID && w->observed.sandbox == POD_SANDBOX_NONE) {
-        char *message =
+        SCOPED_TEXT char *message =
             mem_printf("Pod was rejected: Allocate failed due to %.400s, which is unexpected", why->message);
         pod_worker_end(w, POD_STATUS_NO_DEVICES, message, 0);
-        mem_free(message);
     } else if (status < 0) {
         w->observed.devices_retry_at_ms = worker_now_ms(w) + DEVICES_RETRY_MS;
         worker_events_failure(w, w->devices.reason, why);

@@ -140,7 +140,7 @@ static void stub_add(struct json_doc *d, struct json *containers, const char *na
 
 static void stub_print(const struct pod_worker *w, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *pod = json_new_object(d), *meta = json_ensure_object(d, pod, "metadata");
     struct json *containers = json_ensure_array(d, json_ensure_object(d, pod, "spec"), "containers");
     json_set_str(d, meta, "namespace", w->found.namespace);
@@ -154,7 +154,6 @@ static void stub_print(const struct pod_worker *w, struct buf *out)
         stub_add(d, containers, "unknown");
 
     json_print(pod, out);
-    json_doc_free(d);
 }
 
 /* The API no longer has this pod, so a minimal spec serves to remove it. */
@@ -162,7 +161,7 @@ struct pod *worker_found_stub(struct pod_worker *w)
 {
     struct pod *p = NULL;
     struct err err;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
 
     stub_print(w, &text);
     if (pod_parse(buf_slice(&text), &p, &err) < 0)
@@ -170,7 +169,6 @@ struct pod *worker_found_stub(struct pod_worker *w)
     else
         p->qos = w->found.qos;
     w->found.is_stub = p != NULL;
-    buf_release(&text);
     return p;
 }
 

@@ -115,9 +115,8 @@ void worker_hooks_mark_pending(const struct pod_worker *w, size_t index)
     if (w->pod->containers[index].post_start.kind == POD_HANDLER_NONE)
         return;
 
-    char *path = mark_path(w, index);
+    SCOPED_TEXT char *path = mark_path(w, index);
     (void)host_write_file(path, SLICE(""), 0640, NULL); /* only the next agent would miss it */
-    mem_free(path);
 }
 
 void worker_hooks_post_start(struct pod_worker *w, size_t index)
@@ -130,9 +129,8 @@ void worker_hooks_post_start(struct pod_worker *w, size_t index)
         return;
 
     hook_begin(w, index, false);
-    char *path = mark_path(w, index);
+    SCOPED_TEXT char *path = mark_path(w, index);
     (void)host_remove_empty(path, NULL); /* at worst, the hook runs again */
-    mem_free(path);
 }
 
 void worker_hooks_adopt(struct pod_worker *w)
@@ -143,10 +141,9 @@ void worker_hooks_adopt(struct pod_worker *w)
             w->observed.containers[i].state != POD_CONTAINER_RUNNING)
             continue;
 
-        char *path = mark_path(w, i);
+        SCOPED_TEXT char *path = mark_path(w, i);
         if (host_stat(path, &st) == 0)
             worker_hooks_post_start(w, i);
-        mem_free(path);
     }
 }
 

@@ -109,9 +109,8 @@ static void assign_port(struct pod_worker *w)
     struct err why;
     pod_port_owner_init(&owner, slice_str(w->pod->namespace), slice_str(w->pod->name), uid_of(w),
                         slice_str(w->observed.address));
-    char *sandbox = mem_printf("%s/run/%s/sandbox", w->o->root, w->uid);
+    SCOPED_TEXT char *sandbox = mem_printf("%s/run/%s/sandbox", w->o->root, w->uid);
     w->policies.is_port_due = pod_ports_assign(&owner, (int)recovery_number(sandbox, "pid"), &why) != 0;
-    mem_free(sandbox);
     if (w->policies.is_port_due)
         retry_later(w, slice_str(why.message));
 }

@@ -12,11 +12,10 @@
 static void resize_tell(struct pod_worker *w, const char *reason, const char *what, const char *error)
 {
     const bool is_pending = strcmp(reason, "ResizeDeferred") == 0 || strcmp(reason, "ResizeInfeasible") == 0;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     pod_resize_describe(w->pod, is_pending, is_pending ? w->pod->generation : w->observed.resize.generation, error,
                         &text);
     worker_event(w, NULL, *error != '\0', reason, "Pod resize %s: %s", what, text.data);
-    buf_release(&text);
 }
 
 static void resize_error_clear(struct pod_worker *w)

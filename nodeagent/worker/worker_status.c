@@ -104,12 +104,11 @@ struct json *worker_status_build(struct pod_worker *w, struct json_doc *d)
 
 static void status_build(struct pod_worker *w, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *body = json_new_object(d);
     json_set_str(d, json_ensure_object(d, body, "metadata"), "uid", w->pod->is_static ? w->status.mirror : w->uid);
     json_set(d, body, "status", worker_status_build(w, d));
     json_print(body, out);
-    json_doc_free(d);
 }
 
 /* As a kubelet's, a patch has the phase only if that changes. Otherwise one that arrives late would undo a final phase. */
@@ -127,9 +126,9 @@ static void omit_stored_phase(struct pod_worker *w, struct json *status)
  * would replace the final phase with Failed. */
 static void status_send(struct pod_worker *w, const char *path)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *body = NULL;
-    struct buf patch = {0};
+    SCOPED(buf_release) struct buf patch = {0};
 
     w->status.omitted_phase = 0;
     if (json_parse(d, buf_slice(&w->status.sending), &body, NULL) == 0) {
@@ -143,9 +142,6 @@ static void status_send(struct pod_worker *w, const char *path)
     } else { /* a runtime's message is not UTF-8, which the API server decides on */
         kube_patch(w->o->client, &w->status.call, path, KUBE_PATCH_MERGE, buf_slice(&w->status.sending));
     }
-
-    buf_release(&patch);
-    json_doc_free(d);
 }
 
 /* A kubelet stops a container and starts its successor between two writes, so that the pod stays Ready. */
@@ -174,11 +170,10 @@ void worker_status_write(struct pod_worker *w)
         buf_release(&w->status.sending);
         return;
     }
-    char *path = kube_path("/api/v1/namespaces/%s/pods/%s/status", w->pod->namespace, w->pod->name);
+    SCOPED_TEXT char *path = kube_path("/api/v1/namespaces/%s/pods/%s/status", w->pod->namespace, w->pod->name);
     w->status.writing = true;
     w->status.call = (struct kube_call){.done = on_written, .data = w};
     status_send(w, path);
-    mem_free(path);
 }
 
 bool worker_status_delays_deletion(const struct pod_worker *w)

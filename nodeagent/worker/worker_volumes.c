@@ -35,9 +35,8 @@ static int claims_mark(const struct pod_worker *w, struct err *reterr)
         if (v->kind != POD_VOLUME_CLAIM || !volumes_is_used(v) || !volume_claim_is_exclusive(w->data.fetched, v->claim))
             continue;
 
-        char *path = claim_mark_path(w, v->claim);
+        SCOPED_TEXT char *path = claim_mark_path(w, v->claim);
         rv = host_mkdirs(path, 0750, reterr);
-        mem_free(path);
     }
     return rv;
 }
@@ -48,10 +47,8 @@ static bool claim_is_marked(const struct pod_worker *w, const char *namespace, c
         return false;
 
     struct host_stat st;
-    char *path = claim_mark_path(w, claim);
-    const bool is_marked = host_stat(path, &st) != ERR_NOT_FOUND;
-    mem_free(path);
-    return is_marked;
+    SCOPED_TEXT char *path = claim_mark_path(w, claim);
+    return host_stat(path, &st) != ERR_NOT_FOUND;
 }
 
 /* A new pod waits for its volumes. A running pod keeps its outdated files until a retry succeeds. */
@@ -121,10 +118,9 @@ static void attach_limit_observe(struct pod_worker *w, const struct err *why)
     } else if (w->volumes.attach_limit_ms == 0) {
         w->volumes.attach_limit_ms = worker_now_ms(w);
     } else if (worker_now_ms(w) - w->volumes.attach_limit_ms >= ATTACH_WAIT_MS && !w->closing) {
-        char *message = mem_printf(
+        SCOPED_TEXT char *message = mem_printf(
             "Pod was rejected: Node has reached its volume attachment limit, rejecting pod. %.400s", why->message);
         pod_worker_end(w, POD_STATUS_ATTACH_LIMIT, message, 0);
-        mem_free(message);
     }
 }
 

@@ -34,11 +34,9 @@ static char *arguments_of(const struct keelson_verb *v)
     for (size_t i = 0; i < ARRAY_LEN(named); i++)
         if (strncmp(rest + strspn(rest, " "), named[i].word, strlen(named[i].word)) == 0)
             more = named[i].names;
-    char *again = mem_printf("| %s ", v->name);
+    SCOPED_TEXT char *again = mem_printf("| %s ", v->name);
     const char *end = strstr(rest, again);
-    char *text = mem_printf("%.*s%s", end == NULL ? (int)strlen(rest) : (int)(end - rest), rest, more);
-    mem_free(again);
-    return text;
+    return mem_printf("%.*s%s", end == NULL ? (int)strlen(rest) : (int)(end - rest), rest, more);
 }
 
 static void print(bool zsh)

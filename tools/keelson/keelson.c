@@ -140,14 +140,13 @@ static void usage(FILE *to)
 void verb_describe(const struct keelson_verb *v, struct command_description *ret)
 {
     char name[] = "verb", flag[] = "--tell", *argv[] = {name, flag, NULL};
-    char *text = mem_printf("usage: keelson %s\n\n%s\n\nexample:\n  %s", v->usage, v->about, v->example);
+    SCOPED_TEXT char *text = mem_printf("usage: keelson %s\n\n%s\n\nexample:\n  %s", v->usage, v->about, v->example);
     *ret = (struct command_description){.text = text};
     if (v->run == keelson_envtest) /* its programs have flags of their own */
         buf_printf(&ret->help, "%s\n", text);
     else
         (void)v->run((struct keelson_args){2, argv, ret});
     ret->text = NULL;
-    mem_free(text);
 }
 
 static int help_about(const struct keelson_verb *v)

@@ -149,11 +149,10 @@ void bolt_put(struct bolt_writer *w, struct slice key, struct slice value)
 
 void bolt_end_bucket(struct bolt_writer *w, struct slice name)
 {
-    struct buf bucket = {0};
+    SCOPED(buf_release) struct buf bucket = {0};
     put_little(&bucket, tree_end(w, &w->bucket), 8);
     put_little(&bucket, 0, 8);
     tree_put(w, &w->buckets, 0, name, buf_slice(&bucket), 1);
-    buf_release(&bucket);
 }
 
 uint64_t bolt_write(struct bolt_writer *w)

@@ -46,11 +46,10 @@ static void put_map(struct buf *out, unsigned number, const struct json *map)
 {
     struct json_iterator at = json_iterate(map);
     while (json_next(&at)) {
-        struct buf entry = {0};
+        SCOPED(buf_release) struct buf entry = {0};
         proto_add_bytes(&entry, 1, at.key);
         proto_add_bytes(&entry, 2, json_string(at.value));
         proto_add_bytes(out, number, buf_slice(&entry));
-        buf_release(&entry);
     }
 }
 
@@ -82,7 +81,7 @@ static int write_message(const struct protobuf_message *m, const struct json *va
 static int put_value(struct buf *out, const struct protobuf_field *f, const struct json *v, bool in_list, bool own,
                      unsigned depth, struct err *reterr)
 {
-    struct buf inner = {0};
+    SCOPED(buf_release) struct buf inner = {0};
     uint64_t number = 0;
     bool good = true;
     int rv = 0;
@@ -112,7 +111,6 @@ static int put_value(struct buf *out, const struct protobuf_field *f, const stru
         break;
     case PROTOBUF_MAP: good = json_type(v) == JSON_OBJECT; put_map(out, f->number, v);
     }
-    buf_release(&inner);
     return good ? rv : err_set(reterr, ERR_BAD_REQUEST, "%s must be %s", f->name, wanted(f->type));
 }
 
@@ -200,11 +198,9 @@ static int read_entry(struct json_doc *d, struct slice in, unsigned depth, struc
 
 static struct json *new_base64(struct json_doc *d, struct slice bytes)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     base64_append(&text, bytes);
-    struct json *v = json_new_string(d, text.size == 0 ? SLICE("") : buf_slice(&text));
-    buf_release(&text);
-    return v;
+    return json_new_string(d, text.size == 0 ? SLICE("") : buf_slice(&text));
 }
 
 static struct json *new_number_text(struct json_doc *d, uint64_t number, bool is_signed)

@@ -97,7 +97,7 @@ static void validate(struct gateway_work *w, struct tls_policy *p)
 {
     const struct json *validation = json_at(p->object, "spec.validation");
     const struct slice host = json_string_at(validation, "hostname");
-    struct buf pem = {0};
+    SCOPED(buf_release) struct buf pem = {0};
     p->is_read = true;
     for (struct json_iterator i = json_iterate(json_get(validation, "caCertificateRefs"));
          json_next(&i) && i.position <= AUTHORITIES_MAX;)
@@ -106,7 +106,6 @@ static void validate(struct gateway_work *w, struct tls_policy *p)
         p->ca_file = model_file(w->model, buf_slice(&pem));
     else if (slice_is(json_string_at(validation, "wellKnownCACertificates"), "System"))
         p->ca_file = "@system-ca";
-    buf_release(&pem);
     p->refusal_reason = p->ca_file == NULL ? "NoValidCACertificate" : "Invalid";
     p->refusal = p->ca_file == NULL                            ? "it has no valid CA"
                  : !model_is_host(host) || host.data[0] == '*' ? "validation.hostname: not a valid host name"

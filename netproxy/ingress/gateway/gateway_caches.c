@@ -122,9 +122,10 @@ static void definition_changed(void *arg, UNUSED struct object *old, struct obje
         return;
     }
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct slice version = gateway_served_version(object_tree(new, d));
-    char *path = kube_path("/apis/" GATEWAY_GROUP "/%.*s/%s", SLICE_ARGS(version), gateway_names[c->kind].resource);
+    SCOPED_TEXT char *path =
+        kube_path("/apis/" GATEWAY_GROUP "/%.*s/%s", SLICE_ARGS(version), gateway_names[c->kind].resource);
     if (version.size > 0 && (c->path == NULL || strcmp(path, c->path) != 0)) {
         stop_watching(c);
         c->path = mem_strdup(path);
@@ -132,8 +133,6 @@ static void definition_changed(void *arg, UNUSED struct object *old, struct obje
         g->impatient = false;
         loop_timer_start(&g->env->loop, &g->patience, PATIENCE_MS);
     }
-    mem_free(path);
-    json_doc_free(d);
 }
 
 struct gateway_caches *gateway_caches_new(struct env *env, struct kube_client *client, void (*changed)(void *arg),

@@ -459,13 +459,11 @@ void listeners_add_class(struct gateway_work *w, const struct json *class)
 
 struct listeners *listeners_find(const struct gateway_work *w, struct slice namespace, struct slice name)
 {
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     buf_append_slice(&key, namespace);
     buf_append_char(&key, '/');
     buf_append_slice(&key, name);
-    struct listeners *of = map_get(&w->listeners, buf_slice(&key));
-    buf_release(&key);
-    return of;
+    return map_get(&w->listeners, buf_slice(&key));
 }
 
 struct listeners *listeners_of(const struct gateway_work *w, const struct json *parent, const struct json *route)

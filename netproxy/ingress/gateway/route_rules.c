@@ -47,10 +47,9 @@ static int set_pattern(const struct route_context *c, struct json *object, struc
 
 static void set_prefix(struct json_doc *d, struct json *rule, struct slice prefix)
 {
-    char *slashed = mem_printf("%.*s/", SLICE_ARGS(prefix));
+    SCOPED_TEXT char *slashed = mem_printf("%.*s/", SLICE_ARGS(prefix));
     json_set_str(d, rule, "prefix", slashed);
     rule_number(d, rule, "rank", prefix.size > 0 ? RANK_PREFIX : 0);
-    mem_free(slashed);
 }
 
 static int match_path(const struct route_context *c, const struct json *path, struct json *rule, struct err *reterr)
@@ -214,7 +213,7 @@ static int redirect(const struct route_context *c, const struct json *f, struct 
 static int join_tokens(struct json_doc *d, const struct json *f, const char *member, struct json *step, const char *key,
                        struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     bool has_all = false;
     int rv = 0;
     for (struct json_iterator i = json_iterate(json_get(f, member)); rv == 0 && json_next(&i);) {
@@ -223,7 +222,6 @@ static int join_tokens(struct json_doc *d, const struct json *f, const char *mem
         buf_printf(&text, "%s%.*s", text.size > 0 ? ", " : "", SLICE_ARGS(json_string(i.value)));
     }
     rule_text(d, step, key, has_all ? SLICE("*") : buf_slice(&text));
-    buf_release(&text);
     return rv;
 }
 

@@ -81,7 +81,7 @@ static bool can_change(struct slice line)
 
 static bool change_list(struct change *to, struct certificate_list *list, const char *name, struct slice text)
 {
-    struct map wanted = {0};
+    SCOPED(map_release) struct map wanted = {0};
     struct map_entry *e;
     bool is_possible = true;
     const size_t last = list->last;
@@ -106,7 +106,6 @@ static bool change_list(struct change *to, struct certificate_list *list, const 
                    SLICE_ARGS(file_of(map_key(e))), (size_t)(uintptr_t)e->value);
         (void)map_remove(&list->numbers, map_key(e));
     }
-    map_release(&wanted);
     return is_possible;
 }
 

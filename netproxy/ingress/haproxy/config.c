@@ -474,7 +474,7 @@ static void put_passwords(const struct model *m, struct buf *out)
 static void put_passthrough(const struct model *m, const struct gateways *g, const struct config_options *o,
                             struct buf *out)
 {
-    struct buf binds = {0};
+    SCOPED(buf_release) struct buf binds = {0};
     buf_append_str(out, "defaults\n"
                         "    mode tcp\n"
                         "    timeout connect 2s\n"
@@ -500,7 +500,6 @@ static void put_passthrough(const struct model *m, const struct gateways *g, con
                             "    use_backend %[var(txn.backend)] if { var(txn.backend) -m found }\n"
                             "    use_backend inner-%[so_name]\n");
     }
-    buf_release(&binds);
 }
 
 void config_main(const struct model *m, const struct gateways *g, const struct config_options *o,
@@ -573,7 +572,7 @@ static void put_use(const struct model *m, const struct certificate_use *use, st
 static void put_certificates(const struct model *m, unsigned door, struct buf *out)
 {
     const struct certificate_use *usual = NULL;
-    struct map covered = {0};
+    SCOPED(map_release) struct map covered = {0};
     struct map_entry *e;
     for (size_t i = 0; usual == NULL && i < m->certificate_count; i++)
         if (m->certificates[i].is_default && m->certificates[i].door == door)
@@ -593,7 +592,6 @@ static void put_certificates(const struct model *m, unsigned door, struct buf *o
             put_exceptions(exceptions_of(m, door, e->key), out);
         }
     buf_append_char(out, '\n');
-    map_release(&covered);
 }
 
 void config_files(const struct model *m, const struct gateways *g, struct map *ret)

@@ -262,11 +262,10 @@ static struct slice first_alert(struct slice text)
 
 static void fail_with_message(struct engine *e, int code, const char *what, struct slice message)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_printf(&text, "%s: ", what);
     redact_message(message, &text);
     (void)err_set(&e->failed, code, "%s", text.data);
-    buf_release(&text);
 }
 
 static void started(struct proc_run *run, int status, const struct proc_exit *exit)

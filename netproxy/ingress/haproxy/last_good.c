@@ -97,11 +97,10 @@ static int load(struct last_good *g, struct err *reterr)
         return rv == ERR_NOT_FOUND ? 0 : rv;
     if (size > STORED_BYTES_MAX)
         return err_set(reterr, ERR_TOO_LARGE, "the file is too large");
-    char *bytes = mem_alloc((size_t)size + 1);
+    SCOPED_TEXT char *bytes = mem_alloc((size_t)size + 1);
     rv = disk_read(&g->disk, LAST_GOOD_FILE, 0, bytes, (size_t)size, &read_size, reterr);
     if (rv == 0)
         rv = parse(slice_of(bytes, read_size), g->user, &g->files, reterr);
-    mem_free(bytes);
     return rv;
 }
 

@@ -49,10 +49,9 @@ static struct loop *loop_of(const struct references *r) { return &kube_client_en
 static void read_pem(const struct watch *w, const struct json *object, bool revocations, struct buf *out)
 {
     const struct slice text = json_string(json_get(json_get(object, "data"), revocations ? "ca.crl" : "ca.crt"));
-    struct buf decoded = {0};
+    SCOPED(buf_release) struct buf decoded = {0};
     if (w->kind == REFERENCE_CONFIG_MAP || base64_decode(text, &decoded) == 0)
         authorities_read(w->kind == REFERENCE_CONFIG_MAP ? text : buf_slice(&decoded), revocations, out);
-    buf_release(&decoded);
 }
 
 static struct referent *referent_new(struct object *object)
@@ -85,7 +84,7 @@ static void set_certificate(struct watch *w, const struct json *secret)
 static void object_changed(void *arg, UNUSED struct object *old, struct object *new)
 {
     struct watch *w = arg;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *object = new == NULL ? NULL : object_tree(new, d);
     referent_unref(w->now);
     w->now = referent_new(new);
@@ -93,7 +92,6 @@ static void object_changed(void *arg, UNUSED struct object *old, struct object *
     read_pem(w, object, true, &w->now->revocations);
     if (w->kind == REFERENCE_SECRET)
         set_certificate(w, object);
-    json_doc_free(d);
     w->all->changed(w->all->arg);
 }
 

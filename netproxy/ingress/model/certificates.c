@@ -33,7 +33,7 @@ static int decode(const struct json *secret, const char *name, struct buf *out, 
 
 void certificates_put(struct certificates *c, struct slice key, const struct json *secret)
 {
-    struct buf chain = {0}, private = {0};
+    SCOPED(buf_release) struct buf chain = {0}, private = {0};
     struct certificate *one = secret == NULL ? NULL : NEW(struct certificate);
     if (one != NULL)
         one->references = 1;
@@ -42,8 +42,6 @@ void certificates_put(struct certificates *c, struct slice key, const struct jso
         (void)tls_check_own(buf_slice(&chain), buf_slice(&private), &one->pem, &one->why); /* `why` has the result */
     if (one != NULL && one->why.code == 0)
         server_names_read(buf_slice(&one->pem), &one->names);
-    buf_release(&chain);
-    buf_release(&private);
     free_certificate(one == NULL ? map_remove(&c->by_secret, key) : map_put(&c->by_secret, key, one));
 }
 

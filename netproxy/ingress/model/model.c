@@ -410,7 +410,7 @@ static void join_tenant(struct model *m, const struct map *tenants, const struct
 static void add_orphans(struct work *w)
 {
     struct model *m = w->out;
-    struct map tenants = {0}; /* namespace with orphans → struct tenant * */
+    SCOPED(map_release) struct map tenants = {0}; /* namespace with orphans → struct tenant * */
     struct map_entry *e;
 
     for (size_t i = 0; i < w->in->ingress_count; i++) {
@@ -427,7 +427,6 @@ static void add_orphans(struct work *w)
 
     for (size_t at = 0; (e = map_next(&tenants, &at)) != NULL;)
         add_orphans_of(w, e->value);
-    map_release(&tenants);
 }
 
 /* --- all --- */

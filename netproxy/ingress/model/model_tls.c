@@ -145,7 +145,7 @@ static struct map index_names(struct work *w, const struct json *ingress)
 /* As in ingress-nginx, a rule's host gets a certificate of its Ingress that covers it. Only that class also redirects. */
 void model_add_implied_certificates(struct work *w, const struct annotated *a)
 {
-    struct map index = index_names(w, a->ingress);
+    SCOPED(map_release) struct map index = index_names(w, a->ingress);
     const bool redirects = a->is_nginx && wants_redirect(a->ingress);
 
     for (struct json_iterator i = json_iterate(json_at(a->ingress, "spec.rules")); index.size > 0 && json_next(&i);) {
@@ -159,7 +159,6 @@ void model_add_implied_certificates(struct work *w, const struct annotated *a)
         if (add_unlisted(w, a->ingress, secret, host) && redirects)
             add_secure(w, a->ingress, host);
     }
-    map_release(&index);
 }
 
 void model_add_alias_certificate(struct work *w, const struct json *ingress, struct slice host, struct slice alias)

@@ -190,7 +190,7 @@ static void add_www(struct work *w, const struct annotated *a, struct slice host
 
 void nginx_add_hosts(struct work *w, const struct annotated *all, size_t count)
 {
-    struct map index = {0};
+    SCOPED(map_release) struct map index = {0};
     for (const struct annotated *a = all; a < all + count; a++) {
         const bool has_aliases = annotation(a, "server-alias").size > 0;
         const bool has_www = !a->is_omitted && annotation_is_on(a, "from-to-www-redirect", false);
@@ -206,5 +206,4 @@ void nginx_add_hosts(struct work *w, const struct annotated *all, size_t count)
                 add_www(w, a, host);
         }
     }
-    map_release(&index);
 }

@@ -71,7 +71,7 @@ struct json *nginx_users(struct work *w, const struct annotated *a, const struct
     struct arena *arena = &w->out->arena;
     const bool is_map = slice_is(annotation(a, "auth-secret-type"), "auth-map");
     struct json *users = json_new_array(w->out->doc);
-    struct buf file = {0};
+    SCOPED(buf_release) struct buf file = {0};
     bool is_reported = false;
     for (struct json_iterator i = json_iterate(data); json_next(&i);) {
         if (is_map)
@@ -90,6 +90,5 @@ struct json *nginx_users(struct work *w, const struct annotated *a, const struct
                           arena_printf(arena, "auth-secret: a user cannot log in, because the entry %s", why));
         is_reported |= why != NULL;
     }
-    buf_release(&file);
     return users;
 }

@@ -112,7 +112,7 @@ static void add_cookie(struct work *w, const struct annotated *a, const struct s
     struct json *cookie = json_ensure_object(d, target, "cookie");
     const struct slice name = annotation(a, "session-cookie-name"), own_path = annotation(a, "session-cookie-path");
     const char *const options[][2] = {{"session-cookie-max-age", "Max-Age"}, {"session-cookie-domain", "Domain"}};
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     char tag[TLS_SHA256_TEXT];
     for (size_t i = 0; i < ARRAY_LEN(options); i++)
         if (annotation(a, options[i][0]).size > 0)
@@ -129,7 +129,6 @@ static void add_cookie(struct work *w, const struct annotated *a, const struct s
     json_set_string(d, cookie, "attributes", buf_slice(&text));
     rule_flag(d, cookie, "is_secure_with_tls", annotation(a, "session-cookie-secure").size == 0);
     rule_number(d, cookie, "expires_s", nginx_number(annotation(a, "session-cookie-expires")));
-    buf_release(&text);
 }
 
 static struct json *pod_target(struct work *w, const struct annotated *a, const struct service_port *port,

@@ -60,10 +60,9 @@ static void encode(const struct json *value, struct buf *out)
 
 size_t route_map_size_of(const struct json *value)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     encode(value, &text);
     const size_t size = text.size;
-    buf_release(&text);
     return size;
 }
 
@@ -88,11 +87,10 @@ static void encode_shared(struct route_map *t, const struct json *value, struct 
 
 struct json *route_map_share(struct route_map *t, struct json_doc *d, const struct json *value)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct json *shared = json_new_object(d);
     encode_shared(t, value, &text);
     json_set_string(d, shared, ENCODED, buf_slice(&text));
-    buf_release(&text);
     return shared;
 }
 
@@ -100,10 +98,9 @@ struct json *route_map_share(struct route_map *t, struct json_doc *d, const stru
 
 void route_map_put(struct route_map *t, struct slice key, const struct json *site)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     encode_shared(t, site, &text);
     map_put(&t->entries, key, arena_strdup(&t->arena, buf_slice(&text)));
-    buf_release(&text);
 }
 
 void route_map_print(const struct route_map *t, struct buf *out)
@@ -120,11 +117,10 @@ void route_map_print(const struct route_map *t, struct buf *out)
 void route_map_finish(struct route_map *t)
 {
     char hash[TLS_SHA256_TEXT];
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     route_map_print(t, &text);
     tls_sha256_text(buf_slice(&text), hash);
     map_put(&t->entries, VERSION, arena_strdup(&t->arena, slice_of(hash, ID_DIGITS)));
-    buf_release(&text);
 }
 
 void route_map_release(struct route_map *t)
@@ -158,9 +154,8 @@ void route_map_move(struct route_map *from, struct route_map *to)
 
 static void command(const char *verb, const char *file, struct slice key, const char *value, struct buf *out)
 {
-    char *text = mem_printf("%s map %s %.*s %s", verb, file, SLICE_ARGS(key), value);
+    SCOPED_TEXT char *text = mem_printf("%s map %s %.*s %s", verb, file, SLICE_ARGS(key), value);
     command_lines_append(out, text);
-    mem_free(text);
 }
 
 void route_map_alias(const char *backend, const char *spare, struct buf *commands)

@@ -66,12 +66,11 @@ void nodes_addresses(const struct map *nodes, const char *name, struct buf *out,
     *ret_rank = 0;
     buf_append_char(out, '[');
     for (size_t i = 0, printed = 0; list[i] != NULL; i++) {
-        struct json_doc *d = json_doc_new();
+        SCOPED_DOC struct json_doc *d = json_doc_new();
         const struct slice address = address_of(object_tree(list[i], d));
         *ret_rank += strcmp(list[i]->key, name) < 0;
         if (address.size > 0)
             buf_printf(out, "%s{\"ip\":\"%.*s\"}", printed++ > 0 ? "," : "", SLICE_ARGS(address));
-        json_doc_free(d);
     }
     buf_append_char(out, ']');
     mem_free(list);
@@ -80,7 +79,7 @@ void nodes_addresses(const struct map *nodes, const char *name, struct buf *out,
 void nodes_endpoints(const struct map *nodes, struct buf *out)
 {
     struct object **list = usable_nodes(nodes);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = json_new_array(d);
     for (size_t i = 0; list[i] != NULL; i++) {
         struct json *one = json_new_object(d), *addresses = json_new_array(d);
@@ -93,6 +92,5 @@ void nodes_endpoints(const struct map *nodes, struct buf *out)
         json_append(all, one);
     }
     json_print(all, out);
-    json_doc_free(d);
     mem_free(list);
 }

@@ -23,14 +23,13 @@ static void write_event(const struct findings *f, struct json_doc *d, const stru
                                       .wall_us = clock_wall_ms(&f->env->clock) * 1000,
                                       .salt = random_below(&f->env->random, 1000)};
     const struct json *event = event_new(d, p->object, &facts);
-    struct buf body = {0};
+    SCOPED(buf_release) struct buf body = {0};
     json_print(event, &body);
-    char *path = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(json_string_at(event, "metadata.namespace")));
-    char *id = mem_printf("event %.*s %s", SLICE_ARGS(json_string_at(p->object, "metadata.uid")), p->message);
+    SCOPED_TEXT char *path =
+        kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(json_string_at(event, "metadata.namespace")));
+    SCOPED_TEXT char *id =
+        mem_printf("event %.*s %s", SLICE_ARGS(json_string_at(p->object, "metadata.uid")), p->message);
     status_writer_add(f->writer, &(struct note){.id = id, .path = path, .body = buf_slice(&body), .is_event = true});
-    mem_free(id);
-    mem_free(path);
-    buf_release(&body);
 }
 
 static void write_addresses(const struct findings *f, const struct json *ingress, const struct json *wanted)
@@ -40,15 +39,13 @@ static void write_addresses(const struct findings *f, const struct json *ingress
         wanted = NULL;
     if (json_size(has) == json_size(wanted) && (json_size(has) == 0 || json_equal(has, wanted)))
         return;
-    char *path = kube_path("/apis/networking.k8s.io/v1/namespaces/%.*s/ingresses/%.*s/status",
-                           SLICE_ARGS(json_string_at(ingress, "metadata.namespace")),
-                           SLICE_ARGS(json_string_at(ingress, "metadata.name")));
-    char *body = mem_printf("{\"status\":{\"loadBalancer\":{\"ingress\":%s}}}", wanted == NULL ? "[]" : f->addresses);
-    char *id = mem_printf("%.*s %s", SLICE_ARGS(json_string_at(ingress, "metadata.uid")), body);
+    SCOPED_TEXT char *path = kube_path("/apis/networking.k8s.io/v1/namespaces/%.*s/ingresses/%.*s/status",
+                                       SLICE_ARGS(json_string_at(ingress, "metadata.namespace")),
+                                       SLICE_ARGS(json_string_at(ingress, "metadata.name")));
+    SCOPED_TEXT char *body =
+        mem_printf("{\"status\":{\"loadBalancer\":{\"ingress\":%s}}}", wanted == NULL ? "[]" : f->addresses);
+    SCOPED_TEXT char *id = mem_printf("%.*s %s", SLICE_ARGS(json_string_at(ingress, "metadata.uid")), body);
     status_writer_add(f->writer, &(struct note){.id = id, .path = path, .body = slice_str(body), .patch = true});
-    mem_free(id);
-    mem_free(body);
-    mem_free(path);
 }
 
 static bool any_is_ours(const struct map *classes)
@@ -64,12 +61,11 @@ static bool any_is_ours(const struct map *classes)
 
 static void write_gateway_class(const struct findings *f, const char *name, const char *annotations)
 {
-    char *body = mem_printf("{\"apiVersion\":\"" GATEWAY_GROUP
-                            "/v1\",\"kind\":\"GatewayClass\",\"metadata\":{\"name\":\"%s\"%s},"
-                            "\"spec\":{\"controllerName\":\"" INGRESS_CONTROLLER "\"}}",
-                            name, annotations);
+    SCOPED_TEXT char *body = mem_printf("{\"apiVersion\":\"" GATEWAY_GROUP
+                                        "/v1\",\"kind\":\"GatewayClass\",\"metadata\":{\"name\":\"%s\"%s},"
+                                        "\"spec\":{\"controllerName\":\"" INGRESS_CONTROLLER "\"}}",
+                                        name, annotations);
     status_writer_add(f->writer, &(struct note){.id = name, .path = GATEWAY_CLASS_PATH, .body = slice_str(body)});
-    mem_free(body);
 }
 
 /* The dedicated class waits for the other, whose absence it would otherwise hide. */
@@ -84,21 +80,17 @@ static void write_gateway_classes(const struct findings *f)
 
 static void write_object(const struct findings *f, const struct gateway_write *w)
 {
-    struct buf body = {0};
+    SCOPED(buf_release) struct buf body = {0};
     const struct slice name = w->exists ? json_string_at(w->object, "metadata.name") : SLICE("");
     const struct slice namespace = json_string_at(w->object, "metadata.namespace");
-    char *collection =
+    SCOPED_TEXT char *collection =
         w->is_service ? kube_path("/api/v1/namespaces/%.*s/services", SLICE_ARGS(namespace))
                       : kube_path("/apis/discovery.k8s.io/v1/namespaces/%.*s/endpointslices", SLICE_ARGS(namespace));
-    char *path =
+    SCOPED_TEXT char *path =
         mem_printf("%s%s%.*s", collection, w->exists ? "/" : "", SLICE_ARGS(name)); /* the name is a DNS label */
     json_print(w->object, &body);
-    char *id = mem_printf("%s %s", path, body.data);
+    SCOPED_TEXT char *id = mem_printf("%s %s", path, body.data);
     status_writer_add(f->writer, &(struct note){.id = id, .path = path, .body = buf_slice(&body), .patch = w->exists});
-    mem_free(id);
-    mem_free(path);
-    mem_free(collection);
-    buf_release(&body);
 }
 
 /* Creates our IngressClass if there is none, because no Ingress could use this controller. It is the default if no
@@ -107,13 +99,13 @@ static void write_class(const struct findings *f)
 {
     if (any_is_ours(f->classes))
         return;
-    char *body = mem_printf("{\"apiVersion\":\"networking.k8s.io/v1\",\"kind\":\"IngressClass\",\"metadata\":{\"name\":"
-                            "\"keelson\",\"annotations\":{\"" INGRESS_ISOLATES_ANNOTATION "\":\"true\","
-                            "\"" BACKEND_BUFFERING_ANNOTATION "\":\"true\"%s}},"
-                            "\"spec\":{\"controller\":\"" INGRESS_CONTROLLER "\"}}",
-                            f->classes->size > 0 ? "" : ",\"ingressclass.kubernetes.io/is-default-class\":\"true\"");
+    SCOPED_TEXT char *body =
+        mem_printf("{\"apiVersion\":\"networking.k8s.io/v1\",\"kind\":\"IngressClass\",\"metadata\":{\"name\":"
+                   "\"keelson\",\"annotations\":{\"" INGRESS_ISOLATES_ANNOTATION "\":\"true\","
+                   "\"" BACKEND_BUFFERING_ANNOTATION "\":\"true\"%s}},"
+                   "\"spec\":{\"controller\":\"" INGRESS_CONTROLLER "\"}}",
+                   f->classes->size > 0 ? "" : ",\"ingressclass.kubernetes.io/is-default-class\":\"true\"");
     status_writer_add(f->writer, &(struct note){.id = "class", .path = INGRESS_CLASSES, .body = slice_str(body)});
-    mem_free(body);
 }
 
 /* RBAC can limit a creation to one name only if it is an apply. A node with 1.2.0 brings its queue back, so haste would
@@ -122,7 +114,7 @@ static void write_claims(const struct findings *f)
 {
     const char *path = CLAIMS_COLLECTION "/" INGRESS_CLAIMS_NAME "?fieldManager=ingress";
     const enum kube_patch type = json_get(f->claims_record, "data") == NULL ? KUBE_PATCH_APPLY : KUBE_PATCH_MERGE;
-    struct buf body = {0};
+    SCOPED(buf_release) struct buf body = {0};
 
     json_print(f->claims_record, &body);
     status_writer_add(f->writer, &(struct note){.id = body.data,
@@ -131,13 +123,12 @@ static void write_claims(const struct findings *f)
                                                 .patch = true,
                                                 .type = type,
                                                 .is_urgent = !f->replaces_queue});
-    buf_release(&body);
 }
 
 static void write_status(const struct findings *f, struct json_doc *d, const struct gateway_status *s)
 {
     char now[TIME_TEXT_MAX];
-    struct buf id = {0}, body = {0};
+    SCOPED(buf_release) struct buf id = {0}, body = {0};
     const struct slice namespace = json_string_at(s->object, "metadata.namespace");
     time_format(clock_wall_ms(&f->env->clock) * 1000, 0, now);
     buf_printf(&id, "%.*s ", SLICE_ARGS(json_string_at(s->object, "metadata.uid")));
@@ -146,20 +137,17 @@ static void write_status(const struct findings *f, struct json_doc *d, const str
         const struct slice name = json_string_at(s->object, "metadata.name");
         struct slice version = json_string_at(s->object, "apiVersion");
         (void)slice_cut(&version, '/');
-        char *path = namespace.size > 0
-                         ? kube_path("/apis/" GATEWAY_GROUP "/%.*s/namespaces/%.*s/%s/%.*s/status", SLICE_ARGS(version),
-                                     SLICE_ARGS(namespace), s->resource, SLICE_ARGS(name))
-                         : kube_path("/apis/" GATEWAY_GROUP "/%.*s/%s/%.*s/status", SLICE_ARGS(version), s->resource,
-                                     SLICE_ARGS(name));
+        SCOPED_TEXT char *path =
+            namespace.size > 0 ? kube_path("/apis/" GATEWAY_GROUP "/%.*s/namespaces/%.*s/%s/%.*s/status",
+                                           SLICE_ARGS(version), SLICE_ARGS(namespace), s->resource, SLICE_ARGS(name))
+                               : kube_path("/apis/" GATEWAY_GROUP "/%.*s/%s/%.*s/status", SLICE_ARGS(version),
+                                           s->resource, SLICE_ARGS(name));
         buf_append_str(&body, "{\"status\":");
         json_print(s->status, &body);
         buf_append_char(&body, '}');
         status_writer_add(f->writer,
                           &(struct note){.id = id.data, .path = path, .body = buf_slice(&body), .patch = true});
-        mem_free(path);
     }
-    buf_release(&id);
-    buf_release(&body);
 }
 
 void reports_write(const struct findings *f, struct json_doc *d)

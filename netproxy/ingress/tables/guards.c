@@ -13,12 +13,11 @@
 static void add_id(struct json_doc *d, struct json *guard)
 {
     char id[TLS_SHA256_TEXT];
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
 
     json_print(guard, &text);
     tls_sha256_text(buf_slice(&text), id);
     json_set_string(d, guard, "id", slice_of(id, ID_DIGITS));
-    buf_release(&text);
 }
 
 static struct json *guard_of(struct json_doc *d, const struct route *r)
@@ -75,7 +74,7 @@ static void add_entry(struct model *m, const struct route *r, struct map *hosts)
 
 void guards_make(struct model *m)
 {
-    struct map hosts = {0}; /* pattern → struct json * */
+    SCOPED(map_release) struct map hosts = {0}; /* pattern → struct json * */
     struct map_entry *e;
 
     /* So far the table has only large checks, which the rules refer to as well. */
@@ -95,5 +94,4 @@ void guards_make(struct model *m)
     for (size_t at = 0; (e = map_next(&hosts, &at)) != NULL;)
         route_map_put(&m->guards, slice_str(arena_printf(&m->arena, SHARED_DOOR ":%s", e->key)), e->value);
     route_map_finish(&m->guards);
-    map_release(&hosts);
 }

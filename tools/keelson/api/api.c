@@ -176,8 +176,8 @@ int api_request(struct api *a, const char *method, const char *path, const struc
     if (a->wants_metadata)
         headers[header_count++] = (struct http_header){SLICE("Accept"), SLICE(ONLY_METADATA)};
 
-    struct buf text = {0};
-    char *url = mem_printf("http%s://%s%s", a->options.plain ? "" : "s", a->options.address, path);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *url = mem_printf("http%s://%s%s", a->options.plain ? "" : "s", a->options.address, path);
     if (body != NULL)
         json_print(body, &text);
     a->call = (struct http_call){.method = method,
@@ -220,19 +220,16 @@ int api_request(struct api *a, const char *method, const char *path, const struc
         buf_append_slice(a->text, buf_slice(&a->call.response));
     buf_release(&a->call.response);
     buf_release(&a->call.content_type);
-    buf_release(&text);
-    mem_free(url);
     return status;
 }
 
 int api_apply(struct api *a, const char *path, const char *manager, const struct json *object, struct json_doc *d,
               struct json **ret, struct err *why)
 {
-    char *target = mem_printf("%s?fieldManager=%s&force=true&fieldValidation=Strict", path, manager);
+    SCOPED_TEXT char *target = mem_printf("%s?fieldManager=%s&force=true&fieldValidation=Strict", path, manager);
     a->applies = true;
     const int status = api_request(a, "PATCH", target, object, d, ret, why);
     a->applies = false;
-    mem_free(target);
     return status;
 }
 
@@ -301,44 +298,38 @@ int api_get(struct api *a, const char *path, struct json_doc *d, struct json **r
 
 int api_send(struct api *a, const char *method, const char *path, const struct json *body, struct err *why)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *unused;
-    const int status = api_request(a, method, path, body, d, &unused, why);
-    json_doc_free(d);
-    return status;
+    return api_request(a, method, path, body, d, &unused, why);
 }
 
 int api_patch_key(struct api *a, const char *path, const char *map, const char *key, struct slice value,
                   struct err *why)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *patch = json_new_object(d);
     json_set(d, json_ensure_object(d, patch, map), key,
              value.data == NULL ? json_new_null(d) : json_new_string(d, value));
-    const int status = api_send(a, "PATCH", path, patch, why);
-    json_doc_free(d);
-    return status;
+    return api_send(a, "PATCH", path, patch, why);
 }
 
 int api_ensure_key(struct api *a, const char *name, const char *key, struct slice value, struct err *why)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *map = json_new_object(d);
     json_set_str(d, json_ensure_object(d, map, "metadata"), "name", name);
     json_set_string(d, json_ensure_object(d, map, "data"), key, value);
-    const int rv = api_ensure(a, "/api/v1/namespaces/kube-system/configmaps", map, why);
-    json_doc_free(d);
-    return rv;
+    return api_ensure(a, "/api/v1/namespaces/kube-system/configmaps", map, why);
 }
 
 int api_each(struct api *a, const char *path, int (*see)(void *arg, const struct json *item, struct err *why),
              void *arg, struct err *why)
 {
-    struct buf target = {0};
+    SCOPED(buf_release) struct buf target = {0};
     int rv = 0;
     buf_append_str(&target, path);
     for (bool has_more = true; rv == 0 && has_more;) {
-        struct json_doc *d = json_doc_new();
+        SCOPED_DOC struct json_doc *d = json_doc_new();
         struct json *page;
         rv = api_get(a, target.data, d, &page, why);
         for (struct json_iterator i = json_iterate(json_get(page, "items")); rv == 0 && json_next(&i);)
@@ -348,9 +339,7 @@ int api_each(struct api *a, const char *path, int (*see)(void *arg, const struct
         buf_reset(&target);
         buf_printf(&target, "%s&continue=", path);
         http_percent_encode(json_string_at(page, "metadata.continue"), &target);
-        json_doc_free(d);
     }
-    buf_release(&target);
     return rv;
 }
 
@@ -368,37 +357,32 @@ int api_create(struct api *a, const char *collection, const struct json *object,
 
 int api_make(struct api *a, const char *path, const char *body, struct err *why)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *object, *response;
     int status = json_parse(d, slice_str(body), &object, why);
     if (status == 0)
         status = api_create(a, path, object, d, &response, why);
-    json_doc_free(d);
     return status == 409 ? 0 : api_result(status, why);
 }
 
 char *api_object_path(const char *collection, const struct json *object)
 {
-    char *name = kube_path("/%.*s", SLICE_ARGS(json_string_at(object, "metadata.name")));
-    char *path = mem_printf("%s%s", collection, name);
-    mem_free(name);
-    return path;
+    SCOPED_TEXT char *name = kube_path("/%.*s", SLICE_ARGS(json_string_at(object, "metadata.name")));
+    return mem_printf("%s%s", collection, name);
 }
 
 static int send_with(struct api *a, const char *method, const char *path, const char *query, const struct json *body,
                      struct err *why)
 {
-    char *target = mem_printf("%s%s", path, query);
-    const int status = api_send(a, method, target, body, why);
-    mem_free(target);
-    return status;
+    SCOPED_TEXT char *target = mem_printf("%s%s", path, query);
+    return api_send(a, method, target, body, why);
 }
 
 int api_merge(struct api *a, const char *collection, const char *query, const struct json *object, struct err *why)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *stored;
-    char *own = api_object_path(collection, object);
+    SCOPED_TEXT char *own = api_object_path(collection, object);
 
     int status = api_request(a, "GET", own, NULL, d, &stored, why);
     const bool is_outdated = status == 200 && merge_patch_changes(object, stored);
@@ -407,8 +391,6 @@ int api_merge(struct api *a, const char *collection, const char *query, const st
     if (is_outdated || status == 409)
         status = send_with(a, "PATCH", own, query, object, why);
 
-    mem_free(own);
-    json_doc_free(d);
     return status;
 }
 

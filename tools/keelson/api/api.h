@@ -43,6 +43,8 @@ struct api *api_open(const struct api_options *o);
 struct api *api_open_plain(const char *host, unsigned port, unsigned timeout_ms); /* for a health port */
 void api_lengthen_timeout(struct api *a, unsigned timeout_ms);                    /* to at least this */
 void api_close(struct api *a);                                                    /* NULL is fine */
+static inline void scoped_api_close(struct api **a) { api_close(*a); }
+#define SCOPED_API SCOPED(scoped_api_close)
 struct clock *api_clock(struct api *a);
 void api_sleep(struct api *a, unsigned ms);
 

@@ -66,10 +66,9 @@ static int resources_of(struct discovery *dc, struct slice version, const struct
         if (name.size == 0 || slice_find(name, '/') < name.size) {
             json_iterator_remove(&i);
         } else if (json_get(i.value, "fullName") == NULL) {
-            char *full = mem_printf("%s%s%.*s", name.data, group.size > 0 ? "." : "", SLICE_ARGS(group));
+            SCOPED_TEXT char *full = mem_printf("%s%s%.*s", name.data, group.size > 0 ? "." : "", SLICE_ARGS(group));
             json_set_str(dc->d, i.value, "fullName", full);
             json_set_string(dc->d, i.value, "groupVersion", version);
-            mem_free(full);
         }
     }
     return rv;

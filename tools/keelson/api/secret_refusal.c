@@ -33,10 +33,8 @@ static bool is_about_content(int status)
 
 static bool is_base64(struct slice text)
 {
-    struct buf bytes = {0};
-    const bool is = base64_decode(text, &bytes) == 0;
-    buf_release(&bytes);
-    return is;
+    SCOPED(buf_release) struct buf bytes = {0};
+    return base64_decode(text, &bytes) == 0;
 }
 
 /* A typing error can turn a value into a key. Such a key is invalid or has no value, and is not named. */
@@ -67,7 +65,7 @@ struct json *secret_refusal(struct json_doc *d, int status, struct json *respons
     if (response != NULL && !is_denial(message) && !is_about_content(status))
         return response;
 
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_printf(&text, "%s has refused the Secret (%d)",
                is_denial(message) ? "an admission webhook or policy" : "the API server", status);
     name_bad_values(sent, "data", &text);
@@ -77,6 +75,5 @@ struct json *secret_refusal(struct json_doc *d, int status, struct json *respons
 
     struct json *replacement = json_new_object(d);
     json_set_string(d, replacement, "message", buf_slice(&text));
-    buf_release(&text);
     return replacement;
 }

@@ -47,31 +47,28 @@ static int prepare_key(struct archiver *a, struct err *reterr)
         return rv;
     a->archive.key = archive_key_of(backup_key);
     sealed_key_print(a->archive.key.bytes, text);
-    char *path = mem_printf(KEELSON_ARCHIVE_KEY_FILE, a->c->directory);
+    SCOPED_TEXT char *path = mem_printf(KEELSON_ARCHIVE_KEY_FILE, a->c->directory);
     if (text_file_read(path, &old, NULL) != 0 || !slice_is(buf_slice(&old), text))
         rv = file_write_durably(path, slice_str(text), 0600, reterr);
     buf_release(&old);
-    mem_free(path);
     return rv;
 }
 
 /* A restore that takes over is a trial only in its first moments. */
 static bool is_trial(const struct cluster *c)
 {
-    struct buf command = {0};
-    const bool is = c->host.trial &&
-                    !(unfinished_read(c, &command) && slice_has_suffix(buf_slice(&command), SLICE(" --take-over")));
-    buf_release(&command);
-    return is;
+    SCOPED(buf_release) struct buf command = {0};
+    return c->host.trial &&
+           !(unfinished_read(c, &command) && slice_has_suffix(buf_slice(&command), SLICE(" --take-over")));
 }
 
 /* Each file has the keys for its encrypted values, so that these outlive a rotation of the keys. */
 static int prepare_head(struct archiver *a, struct err *reterr)
 {
     const struct archive_entry *newest = archive_index_newest(&a->archive.index);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *head = json_new_object(d), *list = json_new_array(d), *former = NULL;
-    struct buf current = {0};
+    SCOPED(buf_release) struct buf current = {0};
     int rv = handover_encryption(a->c, &current, reterr);
     if (current.size > 0)
         json_append(list, json_new_string(d, buf_slice(&current)));
@@ -88,8 +85,6 @@ static int prepare_head(struct archiver *a, struct err *reterr)
     json_print(head, &a->head);
     if (rv == 0 && a->head.size > ARCHIVE_HEAD_BYTES_MAX - ARCHIVE_ADDED_BYTES_MAX)
         rv = err_set(reterr, ERR_TOO_LARGE, "the encryption configuration is too large for the archive");
-    buf_release(&current);
-    json_doc_free(d);
     return rv;
 }
 
@@ -167,11 +162,9 @@ static void on_client_closed(void *arg) { uv_env_stop(arg); }
 
 static int64_t boot_number(void)
 {
-    struct buf id = {0};
+    SCOPED(buf_release) struct buf id = {0};
     const bool is_known = text_file_read("/proc/sys/kernel/random/boot_id", &id, NULL) == 0;
-    const int64_t number = is_known ? (int64_t)(hash_bytes(buf_slice(&id)) >> 1) : 0;
-    buf_release(&id);
-    return number;
+    return is_known ? (int64_t)(hash_bytes(buf_slice(&id)) >> 1) : 0;
 }
 
 static int64_t slept_ms(void)
@@ -267,7 +260,7 @@ int archive_run(const struct cluster *c, struct err *reterr)
     /* An installation writes the key last. If it stays missing, the backups report that. */
     if (archive_due_s(c) == 0 || (c->installed && !state_exists(c, "backup.key")))
         return 0;
-    char *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
+    SCOPED_TEXT char *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
     int rv = archive_directory_make(c, reterr);
     if (rv == 0)
         rv = archive_index_read(directory, c->id, &a.archive.index, reterr);
@@ -290,21 +283,19 @@ int archive_run(const struct cluster *c, struct err *reterr)
     archive_write_metrics(c, &a.archive);
     archive_index_release(&a.archive.index);
     buf_release(&a.head);
-    mem_free(directory);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "archive the changes");
 }
 
 bool archive_leave(const struct cluster *c, bool is_wanted)
 {
     struct archive_index x;
-    char *backups = mem_printf("%s/backups", c->directory), *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
+    SCOPED_TEXT char *backups = mem_printf("%s/backups", c->directory),
+                     *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
     const bool is_empty = archive_index_list(directory, &x, NULL) == 0 && x.total == 0;
     const bool is_dropped = !is_wanted && backups_are_absent(c), had_files = x.total > 0;
     if (is_empty || is_dropped)
         directory_remove(directory);
     (void)rmdir(backups); /* only if it is empty */
     archive_index_release(&x);
-    mem_free(backups);
-    mem_free(directory);
     return is_dropped && had_files;
 }

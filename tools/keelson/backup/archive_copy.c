@@ -33,8 +33,8 @@ static char *marker_path(const struct cluster *c, const struct archive_entry *e)
 
 int archive_copy_prepare(const struct cluster *c, struct err *reterr)
 {
-    char *directory = mem_printf(UNSENT, c->directory), *path = mem_printf(COMMAND_FILE, c->directory);
-    struct buf old = {0};
+    SCOPED_TEXT char *directory = mem_printf(UNSENT, c->directory), *path = mem_printf(COMMAND_FILE, c->directory);
+    SCOPED(buf_release) struct buf old = {0};
     int rv = 0;
     if (!archive_is_copied(c)) {
         directory_remove(directory);
@@ -42,9 +42,6 @@ int archive_copy_prepare(const struct cluster *c, struct err *reterr)
         rv = directory_make(directory, 0700, reterr);
         rv = rv == 0 ? 1 : rv;
     }
-    buf_release(&old);
-    mem_free(directory);
-    mem_free(path);
     return rv;
 }
 
@@ -52,20 +49,17 @@ int archive_copy_mark(const struct cluster *c, const struct archive_entry *e, st
 {
     if (!archive_is_copied(c))
         return 0;
-    char *marker = marker_path(c, e), *command = mem_printf(COMMAND_FILE, c->directory);
+    SCOPED_TEXT char *marker = marker_path(c, e), *command = mem_printf(COMMAND_FILE, c->directory);
     int rv = file_write_durably(marker, SLICE(""), 0600, reterr);
     if (rv == 0 && e->is_base)
         rv = file_write_durably(command, slice_str(c->backup_command), 0600, reterr);
-    mem_free(marker);
-    mem_free(command);
     return rv;
 }
 
 static void marker_remove(const struct cluster *c, const struct archive_entry *e)
 {
-    char *marker = marker_path(c, e);
+    SCOPED_TEXT char *marker = marker_path(c, e);
     (void)unlink(marker); /* it may not exist */
-    mem_free(marker);
 }
 
 static bool is_missing(const char *path) { return access(path, F_OK) != 0 && errno == ENOENT; }
@@ -79,10 +73,8 @@ static char *file_path(const struct cluster *c, const struct archive_entry *e)
 
 bool archive_copy_has_begun(const struct cluster *c)
 {
-    char *path = mem_printf(COMMAND_FILE, c->directory);
-    const bool has = !is_missing(path);
-    mem_free(path);
-    return has;
+    SCOPED_TEXT char *path = mem_printf(COMMAND_FILE, c->directory);
+    return !is_missing(path);
 }
 
 int64_t archive_copied_revision(const struct cluster *c)
@@ -92,7 +84,7 @@ int64_t archive_copied_revision(const struct cluster *c)
 
     struct archive_index markers;
     struct err why;
-    char *unsent = mem_printf(UNSENT, c->directory);
+    SCOPED_TEXT char *unsent = mem_printf(UNSENT, c->directory);
     int64_t copied = INT64_MAX;
     if (archive_index_list(unsent, &markers, &why) != 0) {
         (void)fprintf(stderr, "all files of the archive count as not copied: %s\n", why.message);
@@ -100,27 +92,24 @@ int64_t archive_copied_revision(const struct cluster *c)
     }
 
     for (size_t i = 0; i < markers.total; i++) {
-        char *path = file_path(c, &markers.entries[i]);
+        SCOPED_TEXT char *path = file_path(c, &markers.entries[i]);
         if (!markers.entries[i].is_timeline && markers.entries[i].after < copied && !is_missing(path))
             copied = markers.entries[i].after;
-        mem_free(path);
     }
     archive_index_release(&markers);
-    mem_free(unsent);
     return copied;
 }
 
 int64_t archive_copy_due_s(const struct cluster *c)
 {
     struct archive_entry unused;
-    char *unsent = mem_printf(UNSENT, c->directory);
+    SCOPED_TEXT char *unsent = mem_printf(UNSENT, c->directory);
     DIR *listing = archive_is_copied(c) ? opendir(unsent) : NULL;
     bool has_marker = false;
     for (const struct dirent *f; listing != NULL && !has_marker && (f = readdir(listing)) != NULL;)
         has_marker = archive_entry_parse(f->d_name, &unused);
     if (listing != NULL)
         (void)closedir(listing);
-    mem_free(unsent);
     return has_marker ? time(NULL) + 1 : 0;
 }
 
@@ -130,14 +119,12 @@ static int duplicate(const char *from, const char *to, struct err *reterr)
     if (fd < 0)
         return err_set_errno(reterr, errno, "read %s", from);
 
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const int failure = fd_read_all(fd, TIMELINE_BYTES_MAX, &text);
     (void)close(fd);
 
-    const int rv = failure == 0 ? file_write(to, buf_slice(&text), archive_format.mode, reterr)
-                                : err_set_errno(reterr, failure, "read %s", from);
-    buf_release(&text);
-    return rv;
+    return failure == 0 ? file_write(to, buf_slice(&text), archive_format.mode, reterr)
+                        : err_set_errno(reterr, failure, "read %s", from);
 }
 
 /* Each master sends a record many times, and the command may refuse to overwrite a file. So each attempt has a name of
@@ -149,13 +136,12 @@ static int send_record(const struct cluster *c, struct archive_entry e, const ch
     e.copy = now.tv_sec * 1000000 + now.tv_nsec / 1000;
     ASSERT(e.is_timeline && e.copy != 0);
 
-    char *path = file_path(c, &e);
+    SCOPED_TEXT char *path = file_path(c, &e);
     int rv = link(original, path) == 0 ? 0 : duplicate(original, path, reterr);
     if (rv == 0)
         rv = backup_command_run(c, path, reterr);
 
     (void)unlink(path); /* readers ignore a leftover */
-    mem_free(path);
     return rv;
 }
 
@@ -163,7 +149,7 @@ static int send_record(const struct cluster *c, struct archive_entry e, const ch
  * file expires. */
 static int send_marked(const struct cluster *c, const struct archive_entry *e, bool is_newest, struct err *reterr)
 {
-    char *path = file_path(c, e);
+    SCOPED_TEXT char *path = file_path(c, e);
     const bool exists = !is_missing(path);
     int rv = 0;
     if (exists)
@@ -171,7 +157,6 @@ static int send_marked(const struct cluster *c, const struct archive_entry *e, b
 
     if (rv == 0 && (exists || !is_newest))
         marker_remove(c, e);
-    mem_free(path);
     return rv;
 }
 
@@ -181,11 +166,9 @@ static int64_t waiting_since_s(const struct cluster *c, const struct archive_ind
     int64_t since_s = 0;
     for (size_t i = 0; since_s == 0 && i < markers->total; i++) {
         struct stat st;
-        char *marker = marker_path(c, &markers->entries[i]), *path = file_path(c, &markers->entries[i]);
+        SCOPED_TEXT char *marker = marker_path(c, &markers->entries[i]), *path = file_path(c, &markers->entries[i]);
         if (!markers->entries[i].is_timeline && stat(marker, &st) == 0 && !is_missing(path))
             since_s = st.st_mtime;
-        mem_free(marker);
-        mem_free(path);
     }
     return since_s;
 }
@@ -196,7 +179,7 @@ static int64_t waiting_since_s(const struct cluster *c, const struct archive_ind
 int archive_copy_run(const struct cluster *c, struct err *reterr)
 {
     struct archive_index markers = {0};
-    char *unsent = mem_printf(UNSENT, c->directory);
+    SCOPED_TEXT char *unsent = mem_printf(UNSENT, c->directory);
     if (archive_is_copied(c))
         (void)archive_index_list(unsent, &markers, NULL); /* it is empty then */
 
@@ -219,6 +202,5 @@ int archive_copy_run(const struct cluster *c, struct err *reterr)
 
     task_waits_since(waiting_since_s(c, &markers));
     archive_index_release(&markers);
-    mem_free(unsent);
     return rv;
 }

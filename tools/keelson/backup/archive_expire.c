@@ -26,11 +26,10 @@
 static bool base_is_safe(const struct archive *a, const struct archive_entry *base)
 {
     struct err why;
-    char *path = archive_entry_path(&a->index, base);
+    SCOPED_TEXT char *path = archive_entry_path(&a->index, base);
     const bool is = archive_file_check(path, base, &a->key, &why) == 0 && file_sync(a->index.directory, &why) == 0;
     if (!is)
         (void)fprintf(stderr, "the archive keeps the files before a base that it cannot verify: %s\n", why.message);
-    mem_free(path);
     return is;
 }
 
@@ -49,11 +48,10 @@ static void record(const struct cluster *c, const struct archive_expiry *expiry)
 
 static bool file_remove(const struct archive_index *x, const struct archive_entry *e)
 {
-    char *path = archive_entry_path(x, e);
+    SCOPED_TEXT char *path = archive_entry_path(x, e);
     const bool is_removed = unlink(path) == 0;
     if (!is_removed)
         (void)fprintf(stderr, "cannot remove %s: %s\n", path, strerror(errno));
-    mem_free(path);
     return is_removed;
 }
 

@@ -22,13 +22,12 @@
 static int record(const struct archive_index *own, const struct archive_timeline *t, struct err *reterr)
 {
     const struct archive_entry e = archive_timeline_entry(t);
-    char *part = mem_printf("%s/" ARCHIVE_PART "-timeline", own->directory), *path = archive_entry_path(own, &e);
+    SCOPED_TEXT char *part = mem_printf("%s/" ARCHIVE_PART "-timeline", own->directory),
+                     *path = archive_entry_path(own, &e);
     int rv = archive_timeline_write(own, t, part, reterr);
     if (rv == 0)
         rv = file_rename(part, path, reterr);
 
-    mem_free(part);
-    mem_free(path);
     return rv;
 }
 
@@ -74,7 +73,7 @@ static int adopt(const struct cluster *c, const struct archive_index *own, const
     if (span.last < fork || limits.keep_s == 0)
         return 0;
 
-    char *part = mem_printf("%s/" ARCHIVE_PART "-timeline", own->directory);
+    SCOPED_TEXT char *part = mem_printf("%s/" ARCHIVE_PART "-timeline", own->directory);
     int64_t room = 0, until_ms = 0;
     int rv = archive_spare_bytes(&(struct archive){.index = *own}, &room, reterr);
     room = MIN(room / 2, (int64_t)limits.bytes_max); /* the store is yet to be written */
@@ -83,15 +82,13 @@ static int adopt(const struct cluster *c, const struct archive_index *own, const
         if (e->last < span.first || (e->after >= fork && e->last > fork))
             continue;
 
-        char *from = archive_entry_path(source, e), *to = archive_entry_path(own, e);
+        SCOPED_TEXT char *from = archive_entry_path(source, e), *to = archive_entry_path(own, e);
         const bool is_missing = path_is_absent(to);
         room -= is_missing ? (int64_t)file_stamp(from).size : 0;
         if (is_missing && (room < 0 || monotonic_ms() > deadline_ms))
             rv = err_set(reterr, ERR_NO_SPACE, "there is no space or time to copy %s and the files before it", from);
         else if (is_missing)
             rv = adopt_file(from, to, part, reterr);
-        mem_free(from);
-        mem_free(to);
 
         until_ms = MAX(until_ms, e->end_ms);
         if (e->is_base && until_ms - e->end_ms > limits.keep_s * 1000)
@@ -99,7 +96,6 @@ static int adopt(const struct cluster *c, const struct archive_index *own, const
     }
 
     (void)unlink(part); /* after a failure */
-    mem_free(part);
     return rv;
 }
 
@@ -129,7 +125,7 @@ int archive_fork(const struct cluster *c, const char *parent, int64_t fork, cons
                  struct err *reterr)
 {
     struct archive_index own = {0}, other = {0};
-    char *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
+    SCOPED_TEXT char *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
     int rv = archive_directory_make(c, reterr);
     if (rv == 0)
         read_or_warn(directory, parent, &own);
@@ -158,6 +154,5 @@ int archive_fork(const struct cluster *c, const char *parent, int64_t fork, cons
 
     archive_index_release(&own);
     archive_index_release(&other);
-    mem_free(directory);
     return rv;
 }

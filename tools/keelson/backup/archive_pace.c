@@ -29,13 +29,12 @@ struct archive_pace {
 static int64_t read_archived(const struct cluster *c)
 {
     struct archive_index x;
-    char *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
+    SCOPED_TEXT char *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
     const bool is_read = archive_index_read(directory, c->id, &x, NULL) == 0;
     const struct archive_entry *newest = is_read ? archive_index_newest(&x) : NULL;
     const int64_t revision = newest == NULL ? 0 : newest->last;
 
     archive_index_release(&x);
-    mem_free(directory);
     return revision;
 }
 

@@ -31,13 +31,14 @@ struct fetching {
 
 static int download(struct fetching *f, const char *name, const char *path, struct err *reterr)
 {
-    struct buf piece = {0};
+    SCOPED(buf_release) struct buf piece = {0};
     const int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     int rv = fd < 0 || fchmod(fd, archive_format.mode) != 0 ? err_set_errno(reterr, errno, "write %s", path) : 0;
     for (uint64_t offset = 0; rv == 0 && (offset == 0 || piece.size == ARCHIVE_PIECE_BYTES);
          offset += ARCHIVE_PIECE_BYTES) {
         char room[DECIMAL_TEXT_SIZE];
-        char *url = kube_path(ARCHIVE_FILES_PATH "/%s?offset=%s", name, decimal_text((int64_t)offset, room).data);
+        SCOPED_TEXT char *url =
+            kube_path(ARCHIVE_FILES_PATH "/%s?offset=%s", name, decimal_text((int64_t)offset, room).data);
         buf_reset(&piece);
         rv = api_result(api_text(f->api, url, &piece, reterr), reterr);
         if (rv == 0 && piece.size > f->bytes_left)
@@ -45,13 +46,11 @@ static int download(struct fetching *f, const char *name, const char *path, stru
         const int number = rv == 0 ? fd_write_all(fd, buf_slice(&piece)) : 0;
         rv = number != 0 ? err_set_errno(reterr, number, "write %s", path) : rv;
         f->bytes_left -= MIN(f->bytes_left, (uint64_t)piece.size);
-        mem_free(url);
     }
     if (rv == 0 && fsync(fd) != 0)
         rv = err_set_errno(reterr, errno, "write %s", path);
     if (fd >= 0)
         (void)close(fd);
-    buf_release(&piece);
     return rv;
 }
 
@@ -118,14 +117,13 @@ static void fetch_from(struct fetching *f, const char *host)
 {
     struct archive_index *own = &f->archive->index, theirs = {0};
     struct archive_entry e;
-    struct buf names = {0};
+    SCOPED(buf_release) struct buf names = {0};
     struct err why;
     const bool responds = api_text(f->api, ARCHIVE_FILES_PATH, &names, &why) == 200;
     for (struct slice rest = buf_slice(&names); responds && rest.size > 0 && theirs.total < ARCHIVE_FILES_MAX;) {
-        char *name = mem_slice_dup(slice_cut(&rest, '\n'));
+        SCOPED_TEXT char *name = mem_slice_dup(slice_cut(&rest, '\n'));
         if (archive_entry_parse(name, &e))
             archive_index_add(&theirs, &e);
-        mem_free(name);
     }
     archive_index_sort(&theirs, theirs.total);
     if (responds)
@@ -139,7 +137,6 @@ static void fetch_from(struct fetching *f, const char *host)
     }
     archive_index_order(own, f->c->id);
     archive_index_release(&theirs);
-    buf_release(&names);
 }
 
 void archive_fetch_missing(const struct cluster *c, struct archive *a, uint64_t bytes_max)

@@ -15,10 +15,9 @@
 static void print_steps(const struct cluster *c, const struct archive_index *x, const char *indent, struct buf *out)
 {
     struct archive a = {.index = *x};
-    char *path = mem_printf(KEELSON_ARCHIVE_KEY_FILE, c->directory);
+    SCOPED_TEXT char *path = mem_printf(KEELSON_ARCHIVE_KEY_FILE, c->directory);
     if (sealed_key_read(path, a.key.bytes, NULL) == 0)
         archive_steps_print(&a, indent, out);
-    mem_free(path);
 }
 
 size_t archive_describe(const struct cluster *c, const char *indent, struct buf *out)
@@ -27,7 +26,7 @@ size_t archive_describe(const struct cluster *c, const char *indent, struct buf 
     struct err why;
     if (!cluster_has_master(c) || (!c->installed && !c->kept))
         return 0;
-    char *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
+    SCOPED_TEXT char *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
     const int rv = archive_index_read(directory, c->id, &x, &why);
     buf_printf(out, "archive%s: %s\n", archive_settings_of(c).keep_s == 0 ? " (disabled)" : "", directory);
     if (rv != 0 && rv != ERR_NOT_FOUND)
@@ -37,7 +36,6 @@ size_t archive_describe(const struct cluster *c, const char *indent, struct buf 
     if (c->backup_command[0] != '\0' && c->no_archive_copy)
         buf_printf(out, "%sthe backup command does not copy it: set archive.copy to true\n", indent);
     archive_index_release(&x);
-    mem_free(directory);
     return gaps;
 }
 
@@ -49,7 +47,7 @@ static void put_gauge(struct buf *out, const char *name, int64_t value)
 void archive_write_metrics(const struct cluster *c, const struct archive *a)
 {
     struct archive_span first = {0}, last = {0};
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     size_t at = 0;
     uint64_t bytes = 0;
     for (bool any = archive_span_next(&a->index, &at, &first); any && archive_span_next(&a->index, &at, &last);) {
@@ -62,15 +60,12 @@ void archive_write_metrics(const struct cluster *c, const struct archive *a)
     put_gauge(&text, "end_timestamp_seconds", (last.first != 0 ? last : first).end_ms / 1000);
     put_gauge(&text, "gaps", (int64_t)gaps);
     put_gauge(&text, "bytes", (int64_t)bytes);
-    char *path = mem_printf(METRICS_FILE, c->directory);
+    SCOPED_TEXT char *path = mem_printf(METRICS_FILE, c->directory);
     (void)file_write(path, buf_slice(&text), 0644, NULL); /* on a full disk, the old end shows the trouble */
-    mem_free(path);
-    buf_release(&text);
 }
 
 void archive_print_metrics(const struct cluster *c, struct buf *out)
 {
-    char *path = mem_printf(METRICS_FILE, c->directory);
+    SCOPED_TEXT char *path = mem_printf(METRICS_FILE, c->directory);
     (void)text_file_read(path, out, NULL); /* a node has none */
-    mem_free(path);
 }

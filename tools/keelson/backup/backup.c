@@ -66,9 +66,9 @@ static void add_masters(const struct cluster *c, struct json_doc *d, struct json
 
 static int put_handover(const struct cluster *c, struct sealed_file *a, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = json_new_object(d);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int rv = handover_print(c, d, all, reterr);
     add_masters(c, d, all);
     json_set_int(d, all, "taken", time(NULL));
@@ -77,8 +77,6 @@ static int put_handover(const struct cluster *c, struct sealed_file *a, struct e
         rv = err_set(reterr, ERR_TOO_LARGE, "the CA files are larger than %d bytes", BACKUP_BLOCK_BYTES);
     if (rv == 0)
         rv = sealed_file_put(a, buf_slice(&text), false, reterr);
-    buf_release(&text);
-    json_doc_free(d);
     return rv;
 }
 
@@ -99,7 +97,7 @@ static int put_store(struct sealed_file *a, FILE *f, struct err *reterr)
 int backup_read_through(const uint8_t key[SEALED_KEY_SIZE], const char *path, struct err *reterr)
 {
     struct sealed_file f = {.format = &backup_format};
-    struct buf block = {0};
+    SCOPED(buf_release) struct buf block = {0};
     memcpy(f.key, key, sizeof f.key);
     int rv = sealed_file_open(&f, path, reterr);
     if (rv == 0)
@@ -110,7 +108,6 @@ int backup_read_through(const uint8_t key[SEALED_KEY_SIZE], const char *path, st
         rv = sealed_file_take(&f, &block, reterr);
     }
     sealed_file_close(&f);
-    buf_release(&block);
     return rv;
 }
 
@@ -204,15 +201,13 @@ static bool has_recent_backup(const struct cluster *c, struct json_doc *d)
 /* Hashes all keys and settings that a backup holds beside the store. */
 static void hash_handover(const struct cluster *c, char ret[TLS_SHA256_TEXT])
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = json_new_object(d);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     (void)handover_print(c, d, all, NULL); /* the hash then differs, and the backup reports the error */
     json_set_bool(d, all, "rotating", rotation_is_in_progress(c)); /* the store has the old CAs until its end */
     json_print(all, &text);
     tls_sha256_text(buf_slice(&text), ret);
-    buf_release(&text);
-    json_doc_free(d);
 }
 
 /* Masters take a change one at a time, so only the one that took the backup compares all of it. */
@@ -272,7 +267,7 @@ int backup_save_here(const struct cluster *c, const char *suffix, struct buf *re
 
 static int take(const struct cluster *c, struct record *r, struct err *reterr)
 {
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     char hash[TLS_SHA256_TEXT], room[DECIMAL_TEXT_SIZE];
     hash_handover(c, hash); /* first, so that a change meanwhile causes another backup */
     const int rv = backup_save_here(c, "", &path, reterr);
@@ -290,7 +285,6 @@ static int take(const struct cluster *c, struct record *r, struct err *reterr)
         json_set_str(r->d, r->data, "failure", "it is new"); /* for request_copy, which replaces it */
         (void)fprintf(stderr, "backup taken: %s\n", path.data);
     }
-    buf_release(&path);
     return rv;
 }
 
@@ -300,11 +294,10 @@ static bool set_failure(const struct cluster *c, struct record *r)
     if (!slice_is(json_string_at(r->data, "by"), c->host.name))
         return false;
 
-    struct buf failure = {0};
+    SCOPED(buf_release) struct buf failure = {0};
     backup_copy_describe(c, &failure);
     const bool differs = !slice_equal(json_string_at(r->data, "failure"), buf_slice(&failure));
     json_set_str(r->d, r->data, "failure", failure.size == 0 ? "" : failure.data);
-    buf_release(&failure);
     return differs;
 }
 
@@ -327,12 +320,11 @@ static bool request_copy(const struct cluster *c, struct record *r)
 void backup_note_copy(const struct cluster *c)
 {
     struct err why;
-    struct api *a = cluster_admin(c, &why);
+    SCOPED_API struct api *a = cluster_admin(c, &why);
     struct record r = {.d = json_doc_new()};
     if (a != NULL && record_read(a, &r, &why) == 0 && json_string_at(r.data, "claims").size == 0 && set_failure(c, &r))
         (void)record_write(a, &r, &why); /* backup_run repeats it */
     json_doc_free(r.d);
-    api_close(a);
 }
 
 static int backup(const struct cluster *c, struct api *a, struct record *r, struct err *reterr)
@@ -374,10 +366,8 @@ int64_t backup_due_s(const struct cluster *c)
 bool backup_is_due_at_start(const struct cluster *c)
 {
     struct stat key;
-    char *path = mem_printf("%s/backup.key", c->directory);
-    const bool is = stat(path, &key) == 0 && !time_is_recent(key.st_mtime, time(NULL), NEW_MASTER_S);
-    mem_free(path);
-    return is;
+    SCOPED_TEXT char *path = mem_printf("%s/backup.key", c->directory);
+    return stat(path, &key) == 0 && !time_is_recent(key.st_mtime, time(NULL), NEW_MASTER_S);
 }
 
 int backup_run(const struct cluster *c, struct err *reterr)
@@ -385,13 +375,12 @@ int backup_run(const struct cluster *c, struct err *reterr)
     backups_remove_leftovers(c);
     if (!cluster_has_master(c) || c->backup_s == 0)
         return 0;
-    struct api *a = cluster_admin(c, reterr);
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
     struct record r = {.d = json_doc_new()};
     int rv = a == NULL ? ERR_TLS : record_read(a, &r, reterr);
     if (rv == 0)
         rv = backup(c, a, &r, reterr);
     json_doc_free(r.d);
-    api_close(a);
     return rv >= 0 ? rv : err_wrap(reterr, rv, "backup");
 }
 

@@ -40,7 +40,7 @@ static int run_privately(const char *script, const char *path, struct err *reter
 /* The file name is passed as the shell's first parameter, so that it stays one word whatever it contains. */
 int backup_command_run(const struct cluster *c, const char *path, struct err *reterr)
 {
-    struct buf script = {0};
+    SCOPED(buf_release) struct buf script = {0};
     struct slice rest = slice_str(c->backup_command);
     for (const char *at; rest.size > 0; rest = slice_from(rest, (size_t)(at - rest.data) + 2)) {
         at = memmem(rest.data, rest.size, "{}", 2);
@@ -51,9 +51,7 @@ int backup_command_run(const struct cluster *c, const char *path, struct err *re
     buf_append_slice(&script, rest);
 
     task_step(file_stamp(path).size, "the backup command for %s", strrchr(path, '/') + 1);
-    const int rv = run_privately(script.data, path, reterr);
-    buf_release(&script);
-    return rv;
+    return run_privately(script.data, path, reterr);
 }
 
 /* --- the backup that waits --- */
@@ -72,26 +70,21 @@ static const struct json *unsent(const struct cluster *c, struct json_doc *d)
 
 int backup_copy_mark(const struct cluster *c, const char *path, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *wanted = json_new_object(d);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     json_set_str(d, wanted, "file", path);
     json_set_int(d, wanted, "since", json_int_at(unsent(c, d), "since", time(NULL)));
     json_print(wanted, &text);
 
     const bool is_marked = slice_is(json_string_at(state_read_json(c, WANTED_FILE, d), "file"), path);
-    const int rv = is_copied(c) && !is_marked ? state_write(c, WANTED_FILE, buf_slice(&text), reterr) : 0;
-    buf_release(&text);
-    json_doc_free(d);
-    return rv;
+    return is_copied(c) && !is_marked ? state_write(c, WANTED_FILE, buf_slice(&text), reterr) : 0;
 }
 
 static bool has_unsent(const struct cluster *c)
 {
-    struct json_doc *d = json_doc_new();
-    const bool has = unsent(c, d) != NULL;
-    json_doc_free(d);
-    return has;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    return unsent(c, d) != NULL;
 }
 
 void backup_copy_describe(const struct cluster *c, struct buf *out)
@@ -110,10 +103,8 @@ int64_t backup_copy_due_s(const struct cluster *c) { return has_unsent(c) ? time
 static int64_t last_copy_s(const struct cluster *c)
 {
     struct stat sent;
-    char *path = mem_printf("%s/" SENT_FILE, c->directory);
-    const int64_t at_s = stat(path, &sent) == 0 ? sent.st_mtime : 0;
-    mem_free(path);
-    return at_s;
+    SCOPED_TEXT char *path = mem_printf("%s/" SENT_FILE, c->directory);
+    return stat(path, &sent) == 0 ? sent.st_mtime : 0;
 }
 
 /* A backup whose file is gone is replaced by a new one. */

@@ -49,14 +49,13 @@ static void list_files(const glob_t *found, bool future, struct json_doc *d, str
 struct json *backups_here(const struct cluster *c, struct json_doc *d)
 {
     struct json *list = json_new_array(d);
-    char *pattern = mem_printf("%s/backups/*.backup", c->directory);
+    SCOPED_TEXT char *pattern = mem_printf("%s/backups/*.backup", c->directory);
     glob_t found;
     if (glob(pattern, 0, NULL, &found) == 0) {
         list_files(&found, true, d, list);
         list_files(&found, false, d, list);
         globfree(&found);
     }
-    mem_free(pattern);
     return list;
 }
 
@@ -97,14 +96,13 @@ static bool is_replaceable(const struct cluster *c, const struct json *backup)
         return true;
 
     struct sealed_file f = {.format = &backup_format};
-    struct buf block = {0};
+    SCOPED(buf_release) struct buf block = {0};
     struct err why;
     const bool opens = backup_key_bytes(c, f.key, &why) == 0 && sealed_file_open(&f, path, &why) == 0 &&
                        sealed_file_take(&f, &block, &why) == 0;
     if (!opens)
         (void)fprintf(stderr, "keeping a backup that this cluster cannot read: %s\n", why.message);
     sealed_file_close(&f);
-    buf_release(&block);
     return opens;
 }
 
@@ -122,7 +120,7 @@ static void backup_remove(const struct cluster *c, const char *path)
 
 void backups_remove_old(const struct cluster *c, const char *newest)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *all = backups_here(c, d);
     size_t count = 1;
     for (size_t i = json_size(all); i-- > 0;) {
@@ -130,7 +128,6 @@ void backups_remove_old(const struct cluster *c, const char *newest)
         if (strcmp(path, newest) != 0 && is_replaceable(c, json_element(all, i)) && ++count > KEPT)
             backup_remove(c, path);
     }
-    json_doc_free(d);
 }
 
 /* 1.2.0 kept the store's data in clear in all but the first. */

@@ -55,15 +55,13 @@ static int survey(struct source *s, struct err *reterr)
     if (rv != 0)
         return rv;
 
-    struct buf text = {0};
-    char *rsctl = mem_printf("%s/rsctl", here.programs);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *rsctl = mem_printf("%s/rsctl", here.programs);
     rv = host_output(&text, reterr, rsctl, "snapshot", "survey", s->path, foreign_hash_flag(s),
                      s->encryption != NULL ? "--encryption-config" : NULL, s->encryption, NULL);
     if (rv == 0)
         rv = json_parse(s->doc, buf_slice(&text), &s->survey, reterr);
 
-    buf_release(&text);
-    mem_free(rsctl);
     return rv;
 }
 
@@ -104,7 +102,7 @@ static void add_network(struct source *s, struct json *shared)
 
 static void add_version(struct source *s, struct json *shared)
 {
-    struct buf arguments = {0};
+    SCOPED(buf_release) struct buf arguments = {0};
     buf_printf(&arguments, "%.*s", SLICE_ARGS(json_string_at(shared, "apiserverArguments")));
     const struct slice given = list_flag_value(arguments.size > 0 ? arguments.data : "", "emulated-version");
 
@@ -115,7 +113,6 @@ static void add_version(struct source *s, struct json *shared)
         buf_printf(&arguments, "%s--emulated-version=1.%u", arguments.size > 0 ? " " : "", s->minor);
         json_set_string(s->doc, shared, "apiserverArguments", buf_slice(&arguments));
     }
-    buf_release(&arguments);
 
     if (s->minor < KUBE_MINOR_OLDEST || s->minor > KUBE_MINOR_NUMBER)
         refuse(s, mem_printf("Kubernetes 1.%u: the source must run 1.%d to 1.%d", s->minor, KUBE_MINOR_OLDEST,
@@ -127,13 +124,12 @@ static int add_encryption(struct source *s, struct json *shared, struct err *ret
     if (s->encryption == NULL || json_get(s->handover, "encryption") != NULL)
         return 0;
 
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const int rv = text_file_read(s->encryption, &text, reterr);
     json_set_string(s->doc, json_ensure_object(s->doc, s->handover, "encryption"), "text", buf_slice(&text));
     json_set_bool(s->doc, shared, "encryptionKey", true);
     json_set_bool(s->doc, shared, "encryptSecrets", true);
 
-    buf_release(&text);
     return rv;
 }
 

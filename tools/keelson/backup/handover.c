@@ -33,7 +33,7 @@ static bool is_optional(size_t at) { return at >= ARRAY_LEN(authorities) - OPTIO
 /* Finds the path of the API servers' encryption configuration; "" if they have none. */
 static void encryption_file(struct slice arguments, char *ret, size_t size)
 {
-    struct buf item = {0};
+    SCOPED(buf_release) struct buf item = {0};
     ret[0] = '\0';
     while (list_next(&arguments, &item)) {
         struct slice value = buf_slice(&item);
@@ -43,7 +43,6 @@ static void encryption_file(struct slice arguments, char *ret, size_t size)
             value = buf_slice(&item);
         (void)snprintf(ret, size, "%.*s", SLICE_ARGS(value));
     }
-    buf_release(&item);
 }
 
 static bool names_input_file(struct slice flag)
@@ -57,7 +56,7 @@ static bool names_input_file(struct slice flag)
 
 static void add_input_files(struct slice arguments, struct buf *out)
 {
-    struct buf item = {0};
+    SCOPED(buf_release) struct buf item = {0};
     while (list_next(&arguments, &item)) {
         struct slice value = buf_slice(&item);
         if (!names_input_file(slice_cut(&value, '=')))
@@ -67,7 +66,6 @@ static void add_input_files(struct slice arguments, struct buf *out)
         while (value.size > 0)
             list_append(out, slice_cut(&value, ','));
     }
-    buf_release(&item);
 }
 
 void handover_needed_files(const struct cluster *c, struct buf *out)
@@ -80,42 +78,34 @@ void handover_needed_files(const struct cluster *c, struct buf *out)
 /* Files in the host's directory may not have been written yet. If one stays missing, its process names it. */
 int handover_check_needed_files(const struct cluster *c, struct err *reterr)
 {
-    struct buf files = {0}, file = {0}, missing = {0};
-    char *own = mem_printf("%s/", c->directory);
+    SCOPED(buf_release) struct buf files = {0}, file = {0}, missing = {0};
+    SCOPED_TEXT char *own = mem_printf("%s/", c->directory);
     handover_needed_files(c, &files);
     for (struct slice rest = buf_slice(&files); list_next(&rest, &file);)
         if (file.data[0] == '/' && !slice_has_prefix(buf_slice(&file), slice_str(own)) &&
             strstr(file.data, "{master}") == NULL && access(file.data, F_OK) != 0)
             buf_printf(&missing, "%s%s", missing.size > 0 ? ", " : "", file.data);
-    const int rv =
-        missing.size == 0
-            ? 0
-            : err_set(
-                  reterr, ERR_NOT_FOUND,
-                  "the cluster's arguments name files that this host lacks: %.350s. Copy them here, and run this again",
-                  missing.data);
-    buf_release(&files);
-    buf_release(&file);
-    buf_release(&missing);
-    mem_free(own);
-    return rv;
+    return missing.size == 0 ? 0
+                             : err_set(reterr, ERR_NOT_FOUND,
+                                       "the cluster's arguments name files that this host lacks: %.350s. Copy them "
+                                       "here, and run this again",
+                                       missing.data);
 }
 
 int handover_encryption(const struct cluster *c, struct buf *out, struct err *reterr)
 {
-    struct buf arguments = {0};
+    SCOPED(buf_release) struct buf arguments = {0};
     char path[600];
     plan_encryption_arguments(c, &arguments);
     buf_append_str(&arguments, c->apiserver_arguments);
     encryption_file(buf_slice(&arguments), path, sizeof path);
-    buf_release(&arguments);
     return path[0] == '\0' ? 0 : text_file_read(path, out, reterr);
 }
 
 int handover_print(const struct cluster *c, struct json_doc *d, struct json *all, struct err *reterr)
 {
     struct json *files = json_ensure_object(d, all, "files"), *encryption;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     char path[600], encryption_path[600];
     int rv = 0;
     json_set_str(d, all, "id", c->id);
@@ -139,7 +129,6 @@ int handover_print(const struct cluster *c, struct json_doc *d, struct json *all
         json_set_str(d, encryption, "path", encryption_path);
         json_set_string(d, encryption, "text", buf_slice(&text));
     }
-    buf_release(&text);
     return rv;
 }
 
@@ -152,25 +141,21 @@ static int write_with_directories(struct slice path, struct slice text, struct e
 
 struct json *handover_parse_encryption(struct json_doc *d, struct slice yaml)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct json *all = NULL;
     if (yaml_to_json(yaml, &text, NULL) == 0)
         (void)json_parse(d, buf_slice(&text), &all, NULL); /* an API server has refused it too */
-    buf_release(&text);
     return all;
 }
 
 /* Formatting and comments do not count. */
 static bool has_encryption(const char *path, struct slice text)
 {
-    struct buf present = {0};
-    struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf present = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *wanted = handover_parse_encryption(d, text);
-    const bool is_same = wanted != NULL && text_file_read(path, &present, NULL) == 0 &&
-                         json_equal(wanted, handover_parse_encryption(d, buf_slice(&present)));
-    json_doc_free(d);
-    buf_release(&present);
-    return is_same;
+    return wanted != NULL && text_file_read(path, &present, NULL) == 0 &&
+           json_equal(wanted, handover_parse_encryption(d, buf_slice(&present)));
 }
 
 /* The administrator's file stays, but it may lack a key that the stored values need. */
@@ -181,7 +166,7 @@ static int offer_encryption(const struct json *all, const struct cluster *c, str
     if (c->has_encryption_key || path == NULL || text.size == 0 || has_encryption(path, text))
         return 0;
 
-    char *offered = mem_printf("%s/pki/cluster-encryption.yaml", c->directory);
+    SCOPED_TEXT char *offered = mem_printf("%s/pki/cluster-encryption.yaml", c->directory);
     const int rv = write_with_directories(slice_str(offered), text, reterr);
     if (rv == 0)
         (void)fprintf(
@@ -189,7 +174,6 @@ static int offer_encryption(const struct json *all, const struct cluster *c, str
             "keelson: warning: %s differs from the cluster's encryption configuration, which is saved as %s. "
             "If it lacks one of those keys or the provider identity, values stay unreadable until you add it\n",
             path, offered);
-    mem_free(offered);
     return rv;
 }
 
@@ -227,7 +211,7 @@ int handover_take_cas(const struct json *all, struct cluster *c, struct err *ret
         rv = handover_check_needed_files(c, reterr);
     for (size_t i = 0; rv == 0 && i < (c->host.witness ? WITNESS_FILES : ARRAY_LEN(authorities)); i++) {
         struct slice text = json_string(json_get(json_get(all, "files"), authorities[i]));
-        char *file = mem_printf("%s/pki/%s", c->directory, authorities[i]);
+        SCOPED_TEXT char *file = mem_printf("%s/pki/%s", c->directory, authorities[i]);
         if (is_optional(i) && text.size == 0)
             (void)unlink(file); /* it would belong to other CAs */
         else if (is_optional(i))
@@ -236,7 +220,6 @@ int handover_take_cas(const struct json *all, struct cluster *c, struct err *ret
             rv = keys_receive(c, authorities[i], text, 0600, reterr);
         else if (!is_foreign)
             rv = err_set(reterr, ERR_CORRUPT, "the token or backup lacks the file %s", authorities[i]);
-        mem_free(file);
     }
     return rv;
 }

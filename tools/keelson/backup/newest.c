@@ -62,9 +62,9 @@ static struct candidate *choose(struct candidate *all, size_t count)
 
 static int read_time(struct sealed_file *f, struct candidate *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = NULL;
-    struct buf block = {0};
+    SCOPED(buf_release) struct buf block = {0};
     int rv = sealed_file_take(f, &block, reterr);
     if (rv == 0)
         rv = json_parse(d, buf_slice(&block), &all, reterr);
@@ -72,15 +72,13 @@ static int read_time(struct sealed_file *f, struct candidate *c, struct err *ret
     c->epoch = epoch_of(json_string_at(all, "id"));
     c->is_trial = json_bool(json_get_slice(json_at(all, "settings.trial"), json_string_at(all, "id")), false);
     c->taken_s = json_int_at(all, "taken", MAX(c->taken_s, (int64_t)(c->epoch / 1000)));
-    json_doc_free(d);
-    buf_release(&block);
     return rv;
 }
 
 static int read_beginning(const uint8_t *key, struct candidate *c, struct err *reterr)
 {
     struct sealed_file f = {.format = &backup_format};
-    struct buf block = {0};
+    SCOPED(buf_release) struct buf block = {0};
     memcpy(f.key, key, sizeof f.key);
 
     int rv = sealed_file_open(&f, c->path, reterr);
@@ -92,7 +90,6 @@ static int read_beginning(const uint8_t *key, struct candidate *c, struct err *r
         (void)err_wrap(reterr, rv, "the snapshot in %s", c->path);
 
     sealed_file_close(&f);
-    buf_release(&block);
     return rv;
 }
 
@@ -143,13 +140,12 @@ static void warn_if_uncertain(const struct candidate *other, const struct candid
 
 static int list_files(const char *directory, glob_t *ret, struct err *reterr)
 {
-    struct buf pattern = {0};
+    SCOPED(buf_release) struct buf pattern = {0};
     for (const char *c = directory; *c != '\0'; c++)
         buf_printf(&pattern, "%s%c", strchr("*?[\\", *c) != NULL ? "\\" : "", *c);
     buf_append_str(&pattern, "/*.backup");
 
     const int status = glob(pattern.data, GLOB_ERR, NULL, ret);
-    buf_release(&pattern);
     if (status == GLOB_NOMATCH)
         return err_set(reterr, ERR_NOT_FOUND, "%s has no file *.backup", directory);
     return status == 0 ? 0 : err_set(reterr, ERR_IO, "cannot list %s: check its permissions", directory);

@@ -11,14 +11,13 @@
 /* Adds the Node's name and addresses, if it has keelson's agent. */
 static void add_agent(void *agents, struct slice stored)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *node;
     if (json_parse(d, stored, &node, NULL) == 0 && !node_has_kubelet(node)) {
         map_put(agents, json_string_at(node, "metadata.name"), agents);
         for (struct json_iterator i = json_iterate(json_at(node, "status.addresses")); json_next(&i);)
             map_put(agents, json_string_at(i.value, "address"), agents);
     }
-    json_doc_free(d);
 }
 
 static bool has_all(const struct map *agents, const struct json *masters)
@@ -31,9 +30,8 @@ static bool has_all(const struct map *agents, const struct json *masters)
 
 int role_runs_pods(const char *store, const char *host, const struct json *masters, bool *ret, struct err *reterr)
 {
-    struct map agents = {0};
+    SCOPED(map_release) struct map agents = {0};
     const int rv = store_snapshot_each_node(store, add_agent, &agents, reterr);
     *ret = map_get(&agents, slice_str(host)) != NULL || has_all(&agents, masters);
-    map_release(&agents);
     return rv;
 }

@@ -44,11 +44,10 @@ static int find_backup(const struct source_options *o, struct source *s, struct 
     if (!is_directory(o->backup))
         return make_absolute(o->backup, &s->path, reterr);
 
-    char *path = NULL;
+    SCOPED_TEXT char *path = NULL;
     int rv = newest_backup_find(o->backup, o->key != NULL ? s->file.key : NULL, &path, &s->doubt, reterr);
     if (rv == 0)
         rv = make_absolute(path, &s->path, reterr);
-    mem_free(path);
     return rv;
 }
 
@@ -56,11 +55,8 @@ static int find_backup(const struct source_options *o, struct source *s, struct 
 static int find_archive(const char *given, const struct source *s, char **ret, struct err *reterr)
 {
     const int size = (int)(strrchr(s->path, '/') - s->path);
-    char *below = mem_printf("%.*s/archive", size, s->path), *beside = mem_printf("%.*s/", size, s->path);
-    const int rv = make_absolute(given != NULL ? given : is_directory(below) ? below : beside, ret, reterr);
-    mem_free(below);
-    mem_free(beside);
-    return rv;
+    SCOPED_TEXT char *below = mem_printf("%.*s/archive", size, s->path), *beside = mem_printf("%.*s/", size, s->path);
+    return make_absolute(given != NULL ? given : is_directory(below) ? below : beside, ret, reterr);
 }
 
 /* --- the snapshot --- */
@@ -90,14 +86,12 @@ static int unpack(struct source *s, const char *directory, struct unnamed_file *
 
 static int inspect(struct source *s, const char *programs, const char *snapshot, struct json **ret, struct err *reterr)
 {
-    struct buf text = {0};
-    char *rsctl = mem_printf("%s/rsctl", programs);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *rsctl = mem_printf("%s/rsctl", programs);
     int rv = host_output(&text, reterr, rsctl, "snapshot", "verify", snapshot, "-w", "json", NULL);
     if (rv == 0)
         rv = json_parse(s->doc, buf_slice(&text), ret, reterr);
 
-    buf_release(&text);
-    mem_free(rsctl);
     return rv;
 }
 
@@ -161,10 +155,9 @@ static int merge_keys(struct source *s, struct json *texts, struct err *reterr)
     if (json_equal(all, handover_parse_encryption(s->doc, saved)))
         return 0;
 
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     json_print_pretty(all, &text);
     json_set_string(s->doc, json_get(s->handover, "encryption"), "text", buf_slice(&text));
-    buf_release(&text);
     if (moment.size > 0)
         (void)printf("the encryption configuration %s\n",
                      is_later ? "is that of the restored time; earlier keys only decrypt"
@@ -383,13 +376,12 @@ static int start_timeline(struct source *s, const struct cluster *c, const char 
         return archive_fork(c, s->cluster, s->revision, s->archive, ret_bump, reterr);
 
     struct json *status = NULL;
-    char *archive = NULL;
+    SCOPED_TEXT char *archive = NULL;
     int rv = inspect(s, c->programs, snapshot, &status, reterr);
     if (rv == 0)
         rv = find_archive(NULL, s, &archive, reterr);
     if (rv == 0)
         rv = archive_fork(c, cluster_of(s), json_int_at(status, "revision", 0), archive, ret_bump, reterr);
-    mem_free(archive);
     return rv;
 }
 
@@ -401,18 +393,12 @@ static int write_store(const struct cluster *c, const char *snapshot, const char
     char peer[80], client[80], room[DECIMAL_TEXT_SIZE];
     plan_peer_address(m, peer, sizeof peer);
     plan_store_address(m, client, sizeof client);
-    char *rsctl = mem_printf("%s/rsctl", c->programs), *members = mem_printf("%s=%s", m->store_id, peer),
-         *clients = mem_printf("%s=%s", m->store_id, client);
+    SCOPED_TEXT char *rsctl = mem_printf("%s/rsctl", c->programs), *members = mem_printf("%s=%s", m->store_id, peer),
+                     *clients = mem_printf("%s=%s", m->store_id, client);
 
-    const int rv =
-        host_run(reterr, rsctl, "snapshot", "restore", snapshot, "--data-dir", directory, "--member-id", m->store_id,
-                 "--cluster-id", c->id, "--members", members, "--clients", clients, "--bump-revision",
-                 decimal_text(bump, room).data, flags[0], flags[1], flags[2], flags[3], NULL);
-
-    mem_free(rsctl);
-    mem_free(members);
-    mem_free(clients);
-    return rv;
+    return host_run(reterr, rsctl, "snapshot", "restore", snapshot, "--data-dir", directory, "--member-id", m->store_id,
+                    "--cluster-id", c->id, "--members", members, "--clients", clients, "--bump-revision",
+                    decimal_text(bump, room).data, flags[0], flags[1], flags[2], flags[3], NULL);
 }
 
 /* The key is passed in the environment, which other users cannot read. */

@@ -424,12 +424,10 @@ static void divert(struct target *t, const struct target *better)
 /* An upgrade names a master in this file before it stops it. The master then gets no new connections. */
 static bool draining(const struct target *t)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const char *file = t->balance->resting;
-    const bool there = file != NULL && access(file, R_OK) == 0 && text_file_read(file, &text, NULL) == 0 &&
-                       slice_is(buf_slice(&text), t->address);
-    buf_release(&text);
-    return there;
+    return file != NULL && access(file, R_OK) == 0 && text_file_read(file, &text, NULL) == 0 &&
+           slice_is(buf_slice(&text), t->address);
 }
 
 /* For API servers of the first release, which speak only HTTP/1.1 and stop without finishing their requests. Later ones
@@ -590,10 +588,9 @@ static void note_slowness(const struct target *t)
         return;
 
     struct err err;
-    char *path = mem_printf("%s" SLOW_LINK_SUFFIX, b->learned);
+    SCOPED_TEXT char *path = mem_printf("%s" SLOW_LINK_SUFFIX, b->learned);
     if (file_write(path, slice_str(t->address), 0644, &err) != 0)
         log_warn(b->env->log, "cannot record the slow link", "why=\"%s\"", err.message);
-    mem_free(path);
 }
 
 static size_t count_ready(const struct balance *b)
@@ -721,9 +718,9 @@ static bool target_known(const struct balance *b, struct slice address)
 /* A master that has left stays a dead target until this process restarts, because its address may come back. */
 static void learn(struct balance *b, struct slice response)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *endpoints = NULL;
-    struct buf all = {0}, before = {0};
+    SCOPED(buf_release) struct buf all = {0}, before = {0};
     (void)json_parse(d, response, &endpoints, NULL); /* invalid JSON lists no masters */
     struct json_iterator i = json_iterate(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses"));
     while (json_next(&i)) {
@@ -736,9 +733,6 @@ static void learn(struct balance *b, struct slice response)
     (void)text_file_read(b->learned, &before, NULL); /* absent at first */
     if (all.size > 0 && !slice_equal(buf_slice(&all), buf_slice(&before)))
         (void)file_write(b->learned, buf_slice(&all), 0644, NULL); /* the next discovery writes it again */
-    buf_release(&all);
-    buf_release(&before);
-    json_doc_free(d);
 }
 
 /* A host that knows fewer than three ready masters could lose them all while the cluster keeps its quorum. */
@@ -827,14 +821,13 @@ static int listen_all(struct balance *b, const char *addresses, struct err *rete
         if (b->listening == LISTENERS_MAX)
             return err_set(reterr, ERR_BAD_REQUEST, "--listen takes at most %d addresses as HOST:PORT", LISTENERS_MAX);
         struct net_listener *l = &b->listeners[b->listening];
-        char *address = mem_slice_dup(one);
+        SCOPED_TEXT char *address = mem_slice_dup(one);
         *l = (struct net_listener){.on_accept = on_accept, .on_close = on_listener_closed, .data = b};
         rv = net_listen(&b->env->net, l,
                         &(struct net_listen_options){
                             .address = address, .patient = true, .shared = true, .absent = b->listening > 0},
                         reterr);
         b->listening += rv == 0;
-        mem_free(address);
     }
     return rv;
 }

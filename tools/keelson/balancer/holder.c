@@ -189,7 +189,7 @@ static void resigned(struct kube_call *call, int status, struct slice body UNUSE
 static void resign(struct holder *h)
 {
     ASSERT(!is_candidate(h) && !h->has);
-    struct buf patch = {0};
+    SCOPED(buf_release) struct buf patch = {0};
     buf_append_str(&patch, "[{\"op\":\"test\",\"path\":\"/spec/holderIdentity\",\"value\":");
     json_print_string(slice_str(h->o.identity), &patch);
     buf_append_str(&patch, "},{\"op\":\"replace\",\"path\":\"/spec/holderIdentity\",\"value\":\"\"}]");
@@ -202,7 +202,6 @@ static void resign(struct holder *h)
         kube_patch(h->balanced, call, "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" LEASE,
                    KUBE_PATCH_JSON, buf_slice(&patch));
     }
-    buf_release(&patch);
 }
 
 /* --- readiness --- */
@@ -284,13 +283,11 @@ static void look(struct timer *t)
 
 static struct kube_client *client_of(const struct holder *h, const char *address)
 {
-    char *url = mem_printf("https://%s", address);
+    SCOPED_TEXT char *url = mem_printf("https://%s", address);
     const char *const endpoints[] = {url};
-    struct kube_client *client = kube_client_new(
+    return kube_client_new(
         h->env, &(struct kube_client_options){
                     .endpoints = endpoints, .endpoint_count = 1, .tls = h->o.tls, .user_agent = "keelson-keeper"});
-    mem_free(url);
-    return client;
 }
 
 struct holder *holder_start(struct env *env, const struct holder_options *o)

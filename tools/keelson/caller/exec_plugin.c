@@ -28,11 +28,10 @@ struct plugin {
 
 static void set_base64(struct json_doc *d, struct json *object, const char *name, struct slice bytes)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     base64_append(&text, bytes);
     if (bytes.size > 0)
         json_set_string(d, object, name, buf_slice(&text));
-    buf_release(&text);
 }
 
 /* --- the input --- */
@@ -50,10 +49,9 @@ static int describe_cluster(struct json_doc *d, const struct json *cluster, cons
         json_get(json_find(json_get(cluster, "extensions"), "name", SLICE(GROUP "/exec")), "extension");
     json_set(d, out, "config", config != NULL ? json_copy(d, config) : json_new_null(d));
 
-    struct buf ca = {0};
+    SCOPED(buf_release) struct buf ca = {0};
     const int rv = ca_file != NULL ? text_file_read(ca_file, &ca, reterr) : 0;
     set_base64(d, out, "certificate-authority-data", buf_slice(&ca));
-    buf_release(&ca);
     return rv;
 }
 

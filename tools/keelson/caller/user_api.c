@@ -82,10 +82,9 @@ static void set_headers(struct user_api *u, const char *authorization)
         add_header(u, "Impersonate-Group", json_string(i.value));
 
     for (struct json_iterator extra = json_iterate(json_get(user, "as-user-extra")); json_next(&extra);) {
-        char *query = kube_path("?%s", extra.key.data); /* which encodes it */
+        SCOPED_TEXT char *query = kube_path("?%s", extra.key.data); /* which encodes it */
         for (struct json_iterator i = json_iterate(extra.value); json_next(&i);)
             add_header(u, arena_printf(&u->memory, "Impersonate-Extra-%s", query + 1), json_string(i.value));
-        mem_free(query);
     }
 }
 

@@ -234,9 +234,9 @@ static void pod_bridge_remove(void)
  * of the next cluster's pods. */
 static void host_network_leave(const struct cluster *c)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct slice pods = slice_str(c->host.pod_cidr);
-    char *proxy = mem_printf("%s/netproxy", c->programs), *first = mem_slice_dup(slice_cut(&pods, ','));
+    SCOPED_TEXT char *proxy = mem_printf("%s/netproxy", c->programs), *first = mem_slice_dup(slice_cut(&pods, ','));
     char dns[IP_TEXT_MAX];
     (void)host_run(NULL, proxy, "--cleanup", c->service_cidr[0] == '\0' ? NULL : "--dns-address", /* NULL ends the list */
                    plan_service_address(c, SERVICE_DNS, dns), NULL); /* absent is as good */
@@ -244,29 +244,22 @@ static void host_network_leave(const struct cluster *c)
         host_output(&text, NULL, "ip", "-o", "addr", "show", "dev", "cni0", "to", first, NULL) == 0 && text.size > 0)
         pod_bridge_remove();
     const char *conflist = "/etc/cni/net.d/10-keelson.conflist"; /* the node agent writes it */
-    char *own = mem_printf("\"%s/data/", c->directory);
+    SCOPED_TEXT char *own = mem_printf("\"%s/data/", c->directory);
     buf_reset(&text);
     if (text_file_read(conflist, &text, NULL) == 0 && text.size > 0 && strstr(text.data, own) != NULL)
         (void)unlink(conflist); /* otherwise the next agent updates it */
-    mem_free(own);
-    buf_release(&text);
-    mem_free(proxy);
-    mem_free(first);
 }
 
 /* A node that had the machine to itself has mounts at /var/lib/kubelet and /var/log. Where the machine's own container
  * runtime has run the pods, their mounts are the machine's, too. */
 static void host_mounts_leave(const struct cluster *c)
 {
-    char *agent = mem_printf("%s/nodeagent", c->programs);
+    SCOPED_TEXT char *agent = mem_printf("%s/nodeagent", c->programs);
     for (size_t i = 0; i < c->member_count; i++) {
-        char *node = mem_printf("%s/data/%s", c->directory, c->members[i].name), *run = mem_printf("%s/run/", node);
+        SCOPED_TEXT char *node = mem_printf("%s/data/%s", c->directory, c->members[i].name), *run = mem_printf("%s/run/", node);
         (void)host_run(NULL, agent, "remove", "--unmount", run, NULL); /* none are as good */
         (void)host_run(NULL, agent, "leave", node, NULL);
-        mem_free(node);
-        mem_free(run);
     }
-    mem_free(agent);
 }
 
 void network_remove(const struct cluster *c)
@@ -332,8 +325,8 @@ void cgroups_remove(const struct cluster *c)
 /* The child moves itself, before it becomes the program. */
 static int cgroup_enter(const struct cluster *c, const struct member *m)
 {
-    char *all = cgroup_directory(c, NULL), *member = cgroup_directory(c, m), *leaf = mem_printf("%s/agent", member);
-    char *file = mem_printf("%s/cgroup.procs", leaf);
+    SCOPED_TEXT char *all = cgroup_directory(c, NULL), *member = cgroup_directory(c, m), *leaf = mem_printf("%s/agent", member);
+    SCOPED_TEXT char *file = mem_printf("%s/cgroup.procs", leaf);
     (void)mkdir(all, 0755);
     (void)mkdir(member, 0755);
     (void)mkdir(leaf, 0755);
@@ -341,10 +334,6 @@ static int cgroup_enter(const struct cluster *c, const struct member *m)
     int rv = fd >= 0 && write(fd, "0", 1) == 1 ? 0 : -1;
     if (fd >= 0)
         (void)close(fd);
-    mem_free(all);
-    mem_free(member);
-    mem_free(leaf);
-    mem_free(file);
     return rv;
 }
 
@@ -355,7 +344,7 @@ struct pids {
 
 static void pids_read(const char *file, struct pids *ret)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (text_file_read(file, &text, NULL) == 0) {
         for (char *at = text.data, *end; *at != '\0'; at = end + (*end == '\n')) {
             long pid = strtol(at, &end, 10);
@@ -365,13 +354,12 @@ static void pids_read(const char *file, struct pids *ret)
                 ret->list[ret->count++] = (int)pid;
         }
     }
-    buf_release(&text);
 }
 
 /* The cgroup tree of pods is at most six levels deep below the member's. */
 static void cgroup_pids(const struct cluster *c, const struct member *m, struct pids *ret)
 {
-    char *pattern = cgroup_directory(c, m);
+    SCOPED_TEXT char *pattern = cgroup_directory(c, m);
     for (int depth = 0; depth < 7; depth++) {
         glob_t found;
         char *files = mem_printf("%s/cgroup.procs", pattern), *deeper = mem_printf("%s/*", pattern);
@@ -384,7 +372,6 @@ static void cgroup_pids(const struct cluster *c, const struct member *m, struct 
         mem_free(pattern);
         pattern = deeper;
     }
-    mem_free(pattern);
 }
 
 /* --- processes --- */
@@ -414,18 +401,17 @@ static unsigned long long stat_field(const char *at, int number)
  * A zombie with further threads, such as one in a sync, still holds its ports and locks. */
 static unsigned long long start_time(int pid)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     unsigned long long ticks = 0;
     const char *at = stat_read(pid, &text);
     if (at != NULL && at[1] == ' ' && (at[2] != 'Z' || stat_field(at, 20) > 1) && at[2] != 'X')
         ticks = stat_field(at, 22);
-    buf_release(&text);
     return ticks;
 }
 
 enum process_state process_state(const struct cluster *c, const struct member *m, const char *process, int *ret_pid)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     char *path = pid_file(c, m, process), *end = NULL;
     enum process_state state = c->host.units ? unit_state(process, ret_pid, NULL) : PROCESS_STOPPED;
     if (!c->host.units && access(path, F_OK) == 0 && text_file_read(path, &text, NULL) == 0) {
@@ -435,7 +421,6 @@ enum process_state process_state(const struct cluster *c, const struct member *m
         if (ret_pid != NULL)
             *ret_pid = pid;
     }
-    buf_release(&text);
     mem_free(path);
     return state;
 }
@@ -461,20 +446,17 @@ unsigned restarts_of(const struct cluster *c, const struct member *m, const char
         (void)unit_state(process, NULL, &restarts);
         return restarts;
     }
-    char *path = restarts_file(c, m, process);
+    SCOPED_TEXT char *path = restarts_file(c, m, process);
     unsigned n = access(path, F_OK) == 0 && text_file_read(path, &text, NULL) == 0 ? (unsigned)strtoul(text.data, NULL, 10) : 0;
     buf_release(&text);
-    mem_free(path);
     return n;
 }
 
 unsigned restarts_add(const struct cluster *c, const struct member *m, const char *process)
 {
     unsigned n = restarts_of(c, m, process) + 1;
-    char *path = restarts_file(c, m, process), *text = mem_printf("%u\n", n);
+    SCOPED_TEXT char *path = restarts_file(c, m, process), *text = mem_printf("%u\n", n);
     (void)file_write(path, slice_str(text), 0644, NULL); /* a number for people */
-    mem_free(path);
-    mem_free(text);
     return n;
 }
 
@@ -486,11 +468,9 @@ static char *spare_pid_file(const struct cluster *c, const struct member *m, con
 
 void process_forget(const struct cluster *c, const struct member *m, const char *process)
 {
-    char *path = pid_file(c, m, process), *spare = spare_pid_file(c, m, process);
+    SCOPED_TEXT char *path = pid_file(c, m, process), *spare = spare_pid_file(c, m, process);
     if (rename(path, spare) != 0)
         (void)unlink(path); /* absent is as good */
-    mem_free(spare);
-    mem_free(path);
 }
 
 /* Between fork and exec; what goes wrong is told through the pipe, which exec closes. */
@@ -610,11 +590,10 @@ static void pids_of_mounts(const char *file, struct pids *ret)
     pids_read(file, ret);
     for (size_t i = before; i < ret->count; i++) {
         char path[64];
-        struct buf words = {0};
+        SCOPED(buf_release) struct buf words = {0};
         (void)snprintf(path, sizeof path, "/proc/%d/cmdline", ret->list[i]);
         if (access(path, F_OK) != 0 || text_file_read(path, &words, NULL) != 0 || memmem(words.data, words.size, "mounts-of", 10) == NULL)
             ret->list[i--] = ret->list[--ret->count];
-        buf_release(&words);
     }
 }
 
@@ -623,18 +602,16 @@ static void pids_of_mounts(const char *file, struct pids *ret)
 static void pids_of_haproxy(const struct cluster *c, const struct member *m, struct pids *ret)
 {
     glob_t found;
-    char *configuration = mem_printf("%s/data/%s/ingress/haproxy.cfg", c->directory, m->name);
+    SCOPED_TEXT char *configuration = mem_printf("%s/data/%s/ingress/haproxy.cfg", c->directory, m->name);
     if (glob("/proc/[0-9]*/cmdline", 0, NULL, &found) == 0) {
         for (size_t i = 0; i < found.gl_pathc && ret->count < PIDS_MAX; i++) {
-            struct buf words = {0};
+            SCOPED(buf_release) struct buf words = {0};
             if (text_file_read(found.gl_pathv[i], &words, NULL) == 0 && words.size > 0 &&
                 memmem(words.data, words.size, configuration, strlen(configuration) + 1) != NULL)
                 ret->list[ret->count++] = (int)strtol(found.gl_pathv[i] + strlen("/proc/"), NULL, 10);
-            buf_release(&words);
         }
         globfree(&found);
     }
-    mem_free(configuration);
 }
 
 /* The owner of its directory in /proc is root whenever it may not dump core. */
@@ -664,10 +641,9 @@ static void member_pids(const struct cluster *c, const struct member *m, bool al
             ret->list[ret->count++] = pid;
     }
     if (all && c->installed && m->kind == MEMBER_NODE) { /* its processes stand in no cgroup of ours: the one that holds its mounts */
-        char *file = mem_printf("%s/data/%s/mounts.pid", c->directory, m->name);
+        SCOPED_TEXT char *file = mem_printf("%s/data/%s/mounts.pid", c->directory, m->name);
         if (access(file, F_OK) == 0)
             pids_of_mounts(file, ret);
-        mem_free(file);
         pids_of_haproxy(c, m, ret);
     }
     if (all && (c->local.networked || (c->installed && m->kind == MEMBER_NODE)))
@@ -691,7 +667,7 @@ static void wait_end(int pid, uint64_t deadline)
 static bool is_killed(int pid)
 {
     char path[64];
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     unsigned long long pending = 0;
     (void)snprintf(path, sizeof path, "/proc/%d/status", pid); /* fits */
     if (text_file_read(path, &text, NULL) == 0) {
@@ -701,16 +677,14 @@ static bool is_killed(int pid)
             pending |= at == NULL ? 0 : strtoull(at + strlen(names[i]), NULL, 16);
         }
     }
-    buf_release(&text);
     return (pending & 1ull << (SIGKILL - 1)) != 0;
 }
 
 /* On a busy machine an exit takes a moment, in which whoever starts the process again would find it running. */
 static bool is_ending(int pid)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const bool is_exiting = (stat_field(stat_read(pid, &text), 9) & KERNEL_PF_EXITING) != 0;
-    buf_release(&text);
     return is_exiting || is_killed(pid);
 }
 
@@ -847,7 +821,7 @@ int member_end(const struct cluster *c, const struct member *m, int signal, bool
 static void leftover_links(const struct cluster *c, struct buf *out)
 {
     char prefix[16];
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     (void)snprintf(prefix, sizeof prefix, "kn%s", c->tag);
     (void)host_output(&text, NULL, "ip", "-o", "link", NULL); /* without ip there are no links of ours */
     if (text.size > 0 && memmem(text.data, text.size, prefix, strlen(prefix)) != NULL)
@@ -856,7 +830,6 @@ static void leftover_links(const struct cluster *c, struct buf *out)
     (void)host_output(&text, NULL, "ip", "netns", "list", NULL);
     if (text.size > 0 && memmem(text.data, text.size, prefix, strlen(prefix)) != NULL)
         buf_printf(out, "network namespaces %s*\n", prefix);
-    buf_release(&text);
 }
 
 void leftovers(const struct cluster *c, struct buf *out)
@@ -880,10 +853,9 @@ void leftovers(const struct cluster *c, struct buf *out)
             buf_printf(out, "cgroup %s\n", found.gl_pathv[i]);
         globfree(&found);
     }
-    char *below = mem_printf("%s/", c->directory); /* the directory itself may be a container's volume */
+    SCOPED_TEXT char *below = mem_printf("%s/", c->directory); /* the directory itself may be a container's volume */
     if (text_file_read("/proc/self/mountinfo", &mounts, NULL) == 0 && strstr(mounts.data, below) != NULL)
         buf_printf(out, "mounts under %s\n", c->directory);
-    mem_free(below);
     buf_release(&mounts);
 }
 
@@ -907,8 +879,8 @@ void log_tail(const struct cluster *c, const struct member *m, const char *proce
         unit_log(process, lines, out);
         return;
     }
-    struct buf text = {0};
-    char *path = process_log_path(c, m, process);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *path = process_log_path(c, m, process);
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
     (void)lseek(fd, -OUTPUT_MAX, SEEK_END); /* a shorter log is read whole */
     if (fd >= 0 && fd_read_all(fd, OUTPUT_MAX, &text) == 0 && text.size > 0) {
@@ -919,6 +891,4 @@ void log_tail(const struct cluster *c, const struct member *m, const char *proce
     }
     if (fd >= 0)
         (void)close(fd);
-    buf_release(&text);
-    mem_free(path);
 }

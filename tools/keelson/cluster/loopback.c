@@ -149,7 +149,6 @@ void loopback_faults_remove(const struct cluster *c)
     if (!has_faults(c))
         return;
 
-    char *path = mem_printf("%s/pids/faults", c->directory);
+    SCOPED_TEXT char *path = mem_printf("%s/pids/faults", c->directory);
     directory_remove(path);
-    mem_free(path);
 }

@@ -61,10 +61,9 @@ static const char *put_copy(struct copier *k, const char *original, struct slice
                            ? arena_printf(&k->texts, RUN_DIRECTORY "/%s/%s", k->sandbox->process, name)
                            : arena_printf(&k->texts, RUN_DIRECTORY "/%s/%016llx-%.200s", k->sandbox->process,
                                           (unsigned long long)hash_bytes(slice_str(original)), name);
-    struct buf old = {0};
+    SCOPED(buf_release) struct buf old = {0};
     if (text_file_read(path, &old, NULL) != 0 || !slice_equal(buf_slice(&old), content))
         (void)file_write(path, content, 0640, k->err.code == 0 ? &k->err : NULL);
-    buf_release(&old);
     return path;
 }
 
@@ -99,10 +98,8 @@ static const char *absolute(struct copier *k, struct slice directory, const char
 /* Returns the copy, or `path` if there is nothing to copy. */
 static const char *copy_file(struct copier *k, const char *path)
 {
-    struct buf content = {0};
-    const char *copy = read_input(k, path, &content) ? put_copy(k, path, buf_slice(&content)) : path;
-    buf_release(&content);
-    return copy;
+    SCOPED(buf_release) struct buf content = {0};
+    return read_input(k, path, &content) ? put_copy(k, path, buf_slice(&content)) : path;
 }
 
 /* A place in a configuration file that names another file, relative to itself. A table ends with an empty row. */
@@ -139,8 +136,8 @@ static const char *copy_config(struct copier *k, const char *path, const struct 
 {
     if (references == NULL)
         return copy_file(k, path);
-    struct buf text = {0};
-    struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *config = NULL;
     const bool parses = read_input(k, path, &text) && config_file_parse(d, buf_slice(&text), &config, NULL) == 0;
     for (const struct reference *r = references; parses && r->member != NULL; r++) {
@@ -152,10 +149,7 @@ static const char *copy_config(struct copier *k, const char *path, const struct 
     buf_reset(&text);
     if (parses)
         json_print(config, &text);
-    const char *copy = parses ? put_copy(k, path, buf_slice(&text)) : copy_file(k, path);
-    json_doc_free(d);
-    buf_release(&text);
-    return copy;
+    return parses ? put_copy(k, path, buf_slice(&text)) : copy_file(k, path);
 }
 
 static const struct reference *references_of(struct slice flag)
@@ -232,15 +226,12 @@ static void unlock(int fd)
 
 static int refresh(const struct cluster *c, const struct process_plan *p, struct buf *sources, struct err *reterr)
 {
-    struct buf unused = {0};
-    char *directory = mem_printf(RUN_DIRECTORY "/%s", p->name);
+    SCOPED(buf_release) struct buf unused = {0};
+    SCOPED_TEXT char *directory = mem_printf(RUN_DIRECTORY "/%s", p->name);
     const struct sandbox *s = sandbox_of(p->name);
-    const int rv = s != NULL && access(directory, F_OK) == 0
-                       ? copy_all((struct copier){c, s, .sources = sources}, p, &unused, reterr)
-                       : 0;
-    mem_free(directory);
-    buf_release(&unused);
-    return rv;
+    return s != NULL && access(directory, F_OK) == 0
+               ? copy_all((struct copier){c, s, .sources = sources}, p, &unused, reterr)
+               : 0;
 }
 
 static int refresh_all(const struct cluster *c, struct buf *sources, struct err *reterr)
@@ -283,12 +274,10 @@ int sandboxes_follow(const struct cluster *c, struct buf *sources, struct err *r
 /* A restore or a recovery, for example, has left root's files there. */
 static int give_directory(const char *path, unsigned mode, const char *user, struct err *reterr)
 {
-    char *inside = mem_printf("%s/.", path), *owner = mem_printf("%s:", user);
+    SCOPED_TEXT char *inside = mem_printf("%s/.", path), *owner = mem_printf("%s:", user);
     int rv = directory_make(path, mode, reterr);
     if (rv == 0)
         rv = host_run(reterr, "chown", "-R", "-h", owner, inside, NULL);
-    mem_free(inside);
-    mem_free(owner);
     return rv;
 }
 
@@ -296,8 +285,8 @@ static int give_directory(const char *path, unsigned mode, const char *user, str
  * `keelson recover` looks. It replaces or removes the link when it changes a file. */
 static int move_learned_file(const struct cluster *c, const char *name, struct err *reterr)
 {
-    char *link = mem_printf("%s/%s", c->directory, name), *target = mem_printf("data/balance/%s", name);
-    char *file = mem_printf("%s/%s", c->directory, target);
+    SCOPED_TEXT char *link = mem_printf("%s/%s", c->directory, name), *target = mem_printf("data/balance/%s", name);
+    SCOPED_TEXT char *file = mem_printf("%s/%s", c->directory, target);
     struct stat st;
     const bool exists = lstat(link, &st) == 0;
     int rv = 0;
@@ -305,9 +294,6 @@ static int move_learned_file(const struct cluster *c, const char *name, struct e
         (void)unlink(file); /* it may not exist */
     if ((!exists || !S_ISLNK(st.st_mode)) && ((exists && rename(link, file) != 0) || symlink(target, link) != 0))
         rv = err_set_errno(reterr, errno, "move %s", link);
-    mem_free(link);
-    mem_free(target);
-    mem_free(file);
     return rv;
 }
 
@@ -323,8 +309,8 @@ static void end_foreign_haproxies(const struct cluster *c, const struct member *
 
 static int prepare_data(const struct cluster *c, const struct member *m, const struct sandbox *s, struct err *reterr)
 {
-    char *data = mem_printf("%s/data/%s", c->directory, m->name);
-    char *own = mem_printf("%s/%s", data, strcmp(s->process, "ingress") == 0 ? "ingress" : "store");
+    SCOPED_TEXT char *data = mem_printf("%s/data/%s", c->directory, m->name);
+    SCOPED_TEXT char *own = mem_printf("%s/%s", data, strcmp(s->process, "ingress") == 0 ? "ingress" : "store");
     int rv = directory_make(data, 0755, reterr);
     if (rv == 0 && strcmp(s->process, "raftstore") == 0) {
         rv = give_directory(own, 0700, s->user, reterr);
@@ -344,8 +330,6 @@ static int prepare_data(const struct cluster *c, const struct member *m, const s
         if (rv == 0)
             rv = give_directory(data, 0755, s->user, reterr);
     }
-    mem_free(data);
-    mem_free(own);
     return rv;
 }
 
@@ -393,14 +377,12 @@ void sandboxes_uninstall(void)
 {
     static const char *const names[] = {ROOT_DROP_IN, "rollback.conf"}; /* 1.2.0 has written the second */
     for (size_t i = 0; i < ARRAY_LEN(sandboxes); i++) {
-        char *directory = mem_printf(DROP_IN_DIRECTORY, sandboxes[i].process);
+        SCOPED_TEXT char *directory = mem_printf(DROP_IN_DIRECTORY, sandboxes[i].process);
         for (size_t j = 0; j < ARRAY_LEN(names); j++) {
-            char *path = mem_printf("%s/%s", directory, names[j]);
+            SCOPED_TEXT char *path = mem_printf("%s/%s", directory, names[j]);
             if (unlink(path) == 0)
                 (void)rmdir(directory); /* it may have other files */
-            mem_free(path);
         }
-        mem_free(directory);
     }
     directory_remove(RUN_DIRECTORY);
 }
@@ -425,8 +407,9 @@ int sandbox_prepare(const struct cluster *c, const struct member *m, const struc
     const struct sandbox *s = sandbox_of(p->name);
     if (s == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "%s runs as root and needs no preparation", p->name);
-    struct buf arguments = {0};
-    char *directory = mem_printf(RUN_DIRECTORY "/%s", p->name), *file = mem_printf("%s/arguments", directory);
+    SCOPED(buf_release) struct buf arguments = {0};
+    SCOPED_TEXT char *directory = mem_printf(RUN_DIRECTORY "/%s", p->name),
+                     *file = mem_printf("%s/arguments", directory);
     (void)umask(022);
     int rv = directory_make(RUN_DIRECTORY, 0755, reterr);
     const int fd = lock();
@@ -441,15 +424,12 @@ int sandbox_prepare(const struct cluster *c, const struct member *m, const struc
         rv = write_drop_in(s, reterr);
     if (rv == 0)
         rv = prepare_data(c, m, s, reterr);
-    buf_release(&arguments);
-    mem_free(directory);
-    mem_free(file);
     return rv;
 }
 
 int sandbox_execute(const char *arguments_file, struct err *reterr)
 {
-    struct buf words = {0};
+    SCOPED(buf_release) struct buf words = {0};
     char *argv[KEELSON_ARGS_MAX] = {NULL};
     int rv = text_file_read(arguments_file, &words, reterr);
     size_t at = 0;
@@ -463,15 +443,13 @@ int sandbox_execute(const char *arguments_file, struct err *reterr)
         (void)execv(argv[0], argv);
         rv = err_set_errno(reterr, errno, "start %s", argv[0]);
     }
-    buf_release(&words);
     return rv;
 }
 
 void sandbox_remove(const char *process)
 {
-    char *directory = mem_printf(RUN_DIRECTORY "/%s", process);
+    SCOPED_TEXT char *directory = mem_printf(RUN_DIRECTORY "/%s", process);
     const int fd = lock();
     directory_remove(directory);
     unlock(fd);
-    mem_free(directory);
 }

@@ -113,21 +113,18 @@ static struct json *manifest(struct json_doc *d, const struct cluster *c, const 
 /* The agent never reads half a manifest, because it ignores the hidden name under which file_write prepares it. */
 static int manifest_write(const char *directory, const char *name, const struct json *pod, struct err *reterr)
 {
-    struct buf text = {0};
-    char *path = mem_printf("%s/%s.json", directory, name);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *path = mem_printf("%s/%s.json", directory, name);
     json_print_pretty(pod, &text);
-    const int rv = file_write(path, buf_slice(&text), 0600, reterr);
-    buf_release(&text);
-    mem_free(path);
-    return rv;
+    return file_write(path, buf_slice(&text), 0600, reterr);
 }
 
 int static_write(const struct cluster *c, const struct member *m, struct err *reterr)
 {
     struct process_plan plans[KEELSON_PROCESSES_MAX];
-    struct json_doc *d = json_doc_new();
-    char *data = mem_printf("%s/data/%s/store", c->directory, m->name),
-         *directory = mem_printf("%s/data/%s/manifests", c->directory, m->name);
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED_TEXT char *data = mem_printf("%s/data/%s/store", c->directory, m->name),
+                     *directory = mem_printf("%s/data/%s/manifests", c->directory, m->name);
     const size_t count = plan_master(c, m, plans);
     ASSERT(count == ARRAY_LEN(parts));
     int rv = directory_make(data, 0700, reterr);
@@ -139,33 +136,27 @@ int static_write(const struct cluster *c, const struct member *m, struct err *re
             rv = manifest_write(directory, parts[i].name, manifest(d, c, m, &plans[i], &parts[i], data), reterr);
         plan_release(&plans[i]);
     }
-    mem_free(data);
-    mem_free(directory);
-    json_doc_free(d);
     return rv;
 }
 
 int static_label(const struct cluster *c, struct err *reterr)
 {
-    struct api *a = cluster_api(c, "admin", NULL, 0, reterr);
+    SCOPED_API struct api *a = cluster_api(c, "admin", NULL, 0, reterr);
     int rv = a == NULL ? ERR_TLS : 0;
     for (size_t i = 0; rv == 0 && i < c->masters; i++)
         rv = node_label_set(a, c->members[i].name, KEELSON_MASTER_ROLE, true, reterr);
-    api_close(a);
     return rv;
 }
 
 int static_possible(const struct cluster *c, struct err *reterr)
 {
-    struct buf index = {0};
-    char *path = mem_printf("%s/index.json", c->images);
+    SCOPED(buf_release) struct buf index = {0};
+    SCOPED_TEXT char *path = mem_printf("%s/index.json", c->images);
     int rv = text_file_read(path, &index, reterr);
     if (rv == 0 && (index.size == 0 || memmem(index.data, index.size, "\"" IMAGE "\"", strlen(IMAGE) + 2) == NULL))
         rv = err_set(reterr, ERR_NOT_FOUND,
                      "--static-masters: " IMAGE
                      " is not in %s: build it with tools/images_master.sh, or run `make up STATIC=1`",
                      c->images);
-    buf_release(&index);
-    mem_free(path);
     return rv;
 }

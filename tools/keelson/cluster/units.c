@@ -60,12 +60,10 @@ static bool default_is_free(void)
 
 static bool units_are_installed(void)
 {
-    struct buf text = {0};
-    const bool are = host_output(&text, NULL, "systemctl", "show", "-p", "LoadState", "--value",
-                                 "keelson-raftstore.service", NULL) == 0 &&
-                     slice_has_prefix(buf_slice(&text), SLICE("loaded"));
-    buf_release(&text);
-    return are;
+    SCOPED(buf_release) struct buf text = {0};
+    return host_output(&text, NULL, "systemctl", "show", "-p", "LoadState", "--value", "keelson-raftstore.service",
+                       NULL) == 0 &&
+           slice_has_prefix(buf_slice(&text), SLICE("loaded"));
 }
 
 bool units_possible(const char *directory, struct err *why)
@@ -95,7 +93,7 @@ int units_link(const struct cluster *c, struct err *reterr)
         return err_set_errno(reterr, errno, "make " KEELSON_STATE_DIR " a link to %s", c->directory);
     if (access(MOUNT_DROP_IN, F_OK) == 0)
         return 0;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_append_str(&text, "# Written by keelson. The units wait for the file system of the data directory.\n"
                           "[Unit]\nRequiresMountsFor=");
     for (const char *at = c->directory; *at != '\0'; at++) /* systemd expands %, and removes a backslash */
@@ -104,7 +102,6 @@ int units_link(const struct cluster *c, struct err *reterr)
     int rv = directories_make_for(MOUNT_DROP_IN, 0755, reterr);
     if (rv == 0)
         rv = file_write_durably(MOUNT_DROP_IN, buf_slice(&text), 0644, reterr);
-    buf_release(&text);
     return rv;
 }
 
@@ -135,7 +132,7 @@ static struct slice property(const struct buf *all, const char *name)
 enum process_state unit_state(const char *process, int *ret_pid, unsigned *ret_restarts)
 {
     char unit[UNIT_SIZE];
-    struct buf all = {0};
+    SCOPED(buf_release) struct buf all = {0};
     enum process_state state = PROCESS_STOPPED;
     unit_name(process, unit);
     if (host_output(&all, NULL, "systemctl", "show", "-p", "ActiveState,MainPID,NRestarts", unit, NULL) == 0) {
@@ -148,7 +145,6 @@ enum process_state unit_state(const char *process, int *ret_pid, unsigned *ret_r
         if (ret_restarts != NULL)
             *ret_restarts = (unsigned)strtoul(property(&all, "NRestarts").data, NULL, 10);
     }
-    buf_release(&all);
     return state;
 }
 

@@ -39,10 +39,8 @@ static void table_delete(struct nft_batch *b)
 
 static bool sysctl_is_on(const char *path)
 {
-    struct buf text = {0};
-    const bool on = text_file_read(path, &text, NULL) == 0 && text.data[0] != '0';
-    buf_release(&text);
-    return on;
+    SCOPED(buf_release) struct buf text = {0};
+    return text_file_read(path, &text, NULL) == 0 && text.data[0] != '0';
 }
 
 static int sysctl_set(const char *path, bool on, struct err *reterr)
@@ -80,7 +78,7 @@ static unsigned bridges_count(void)
 /* Writing ip_forward also overwrites accept_redirects and each interface's own forwarding. A line is "0|1 PATH". */
 static int settings_save(const char *file, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     glob_t found;
     buf_printf(&text, "0 " IP_FORWARD "\n%d " IPV4_CONF "all/accept_redirects\n",
                sysctl_is_on(IPV4_CONF "all/accept_redirects"));
@@ -89,28 +87,23 @@ static int settings_save(const char *file, struct err *reterr)
             buf_printf(&text, "%d %s\n", sysctl_is_on(found.gl_pathv[i]), found.gl_pathv[i]);
         globfree(&found);
     }
-    const int rv = file_write_durably(file, buf_slice(&text), 0600, reterr);
-    buf_release(&text);
-    return rv;
+    return file_write_durably(file, buf_slice(&text), 0600, reterr);
 }
 
 static void settings_restore(const char *file)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (text_file_read(file, &text, NULL) != 0) { /* forwarding was on before */
-        buf_release(&text);
         return;
     }
     for (struct slice rest = buf_slice(&text); rest.size > 0;) {
         struct slice line = slice_cut(&rest, '\n');
         const bool on = slice_is(slice_cut(&line, ' '), "1");
-        char *path = mem_slice_dup(line);
+        SCOPED_TEXT char *path = mem_slice_dup(line);
         (void)sysctl_set(path, on, NULL); /* the interface may be gone */
-        mem_free(path);
     }
     table_delete(&(struct nft_batch){.table = FORWARDING_TABLE});
     (void)unlink(file);
-    buf_release(&text);
 }
 
 /* With ip_forward the machine would also route between its own networks, such as the LAN and a VPN. This drops that
@@ -133,13 +126,12 @@ static int transit_drop(struct slice saved, struct err *reterr)
         if (!slice_has_prefix(line, prefix) || !slice_has_suffix(line, SLICE("/forwarding")))
             continue;
         struct slice rest = slice_from(line, prefix.size);
-        char *name = mem_slice_dup(slice_cut(&rest, '/'));
+        SCOPED_TEXT char *name = mem_slice_dup(slice_cut(&rest, '/'));
         const uint32_t index = if_nametoindex(name), twice[] = {index, index};
         if (index != 0 && fnmatch(BRIDGES, name, 0) != 0) {
             nft_add_element(&b, "closed", slice_of(&index, sizeof index), (struct slice){0}, (struct nft_value){0});
             nft_add_element(&b, "same", slice_of(twice, sizeof twice), (struct slice){0}, (struct nft_value){0});
         }
-        mem_free(name);
     }
     return nft_batch_commit(&b, reterr);
 }
@@ -149,13 +141,12 @@ static int forwarding_enable(struct err *reterr)
     char file[64];
     const int lock = settings_lock(file, sizeof file);
     const bool was_on = sysctl_is_on(IP_FORWARD);
-    struct buf saved = {0};
+    SCOPED(buf_release) struct buf saved = {0};
     int rv = was_on ? 0 : settings_save(file, reterr);
     if (rv == 0 && text_file_read(file, &saved, NULL) == 0)
         rv = transit_drop(buf_slice(&saved), reterr);
     if (rv == 0 && !was_on)
         rv = sysctl_set(IP_FORWARD, true, reterr);
-    buf_release(&saved);
     (void)close(lock);
     return rv;
 }
@@ -206,7 +197,7 @@ static void firewall_changes(const struct cluster *c, struct slice listing, bool
     char bridge[16], own[32];
     plan_bridge(c, bridge, sizeof bridge);
     for (size_t i = 0; i < ARRAY_LEN(hooks); i++) {
-        struct buf rules = {0};
+        SCOPED(buf_release) struct buf rules = {0};
         (void)snprintf(own, sizeof own, "KEELSON-%s-%s", c->tag, hooks[i]);
         buf_printf(&rules, "-A %s -i %s -j ACCEPT\n", own, bridge);
         if (strcmp(hooks[i], "FORWARD") == 0)
@@ -215,7 +206,6 @@ static void firewall_changes(const struct cluster *c, struct slice listing, bool
             iptables_chain_put(listing, hooks[i], own, buf_slice(&rules), false, out);
         else
             iptables_chain_remove(listing, hooks[i], own, out);
-        buf_release(&rules);
     }
 }
 
@@ -224,7 +214,7 @@ static int firewall_set(const struct cluster *c, bool accept, struct err *reterr
 {
     int rv = 0;
     for (const struct iptables_variant *v = iptables_variants; v < iptables_variants + IPTABLES_VARIANTS; v++) {
-        struct buf listing = {0}, changes = {0};
+        SCOPED(buf_release) struct buf listing = {0}, changes = {0};
         if ((v->family == IP_V4 || c->ipv6 || c->dual_stack) && firewall_list(v, &listing))
             firewall_changes(c, buf_slice(&listing), accept, &changes);
         if (changes.size > 0) {
@@ -233,8 +223,6 @@ static int firewall_set(const struct cluster *c, bool accept, struct err *reterr
                          changes.data, NULL);
             rv = status != 0 ? status : rv;
         }
-        buf_release(&listing);
-        buf_release(&changes);
     }
     return rv;
 }
@@ -243,7 +231,7 @@ static int firewall_set(const struct cluster *c, bool accept, struct err *reterr
 
 static bool resolver_is_on_loopback(void)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     bool found = false;
     (void)text_file_read("/etc/resolv.conf", &text, NULL); /* without one there is nothing to relay to */
     for (struct slice rest = buf_slice(&text); !found && rest.size > 0;) {
@@ -251,7 +239,6 @@ static bool resolver_is_on_loopback(void)
         found = slice_has_prefix(line, SLICE("nameserver")) &&
                 slice_has_prefix(slice_trim(slice_from(line, strlen("nameserver"))), SLICE("127."));
     }
-    buf_release(&text);
     return found;
 }
 
@@ -270,7 +257,7 @@ bool uplink_wants_dns_relay(void)
 
 static int commit_in(const char *netns, struct nft_batch *b, struct err *reterr)
 {
-    char *path = mem_printf("/run/netns/%s", netns);
+    SCOPED_TEXT char *path = mem_printf("/run/netns/%s", netns);
     const int own = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC), other = open(path, O_RDONLY | O_CLOEXEC);
     int rv =
         own >= 0 && other >= 0 && setns(other, CLONE_NEWNET) == 0 ? 0 : err_set_errno(reterr, errno, "enter %s", path);
@@ -282,7 +269,6 @@ static int commit_in(const char *netns, struct nft_batch *b, struct err *reterr)
     nft_batch_release(b);
     (void)close(own);
     (void)close(other);
-    mem_free(path);
     return rv;
 }
 

@@ -116,12 +116,11 @@ static int inventory_fetch(const struct chaos *x, const struct cluster *c, struc
         return 0;
     }
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct inventory all;
     const int rv = remote_hosts(c, x->action == HEAL, d, &all, reterr);
     if (rv == 0)
         inventory_print(c, &x->access, &all, out);
-    json_doc_free(d);
     return rv;
 }
 
@@ -176,14 +175,12 @@ static int become(const char **argv, struct err *reterr)
     int rv = programs_find(&own, reterr);
     if (rv != 0)
         return rv;
-    char *installed = mem_printf("%s/%s", own.programs, argv[0]),
-         *built = mem_printf("%s/../../../%s", own.programs, argv[0]);
+    SCOPED_TEXT char *installed = mem_printf("%s/%s", own.programs, argv[0]),
+                     *built = mem_printf("%s/../../../%s", own.programs, argv[0]);
     argv[0] = access(installed, X_OK) != 0 && access(built, X_OK) == 0 ? built : installed;
     if (setenv("KEELSON_BIN", own.programs, 1) == 0)
         (void)execv(argv[0], (char *const *)argv);
     rv = err_set_errno(reterr, errno, "start %s", argv[0]);
-    mem_free(installed);
-    mem_free(built);
     return rv;
 }
 
@@ -214,11 +211,10 @@ static int become_script(struct chaos *x, const struct cluster *c, struct err *r
 
 static int inventory_show(const struct chaos *x, const struct cluster *c, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const int rv = inventory_fetch(x, c, &text, reterr);
     if (rv == 0)
         (void)fputs(text.data, stdout);
-    buf_release(&text);
     return rv;
 }
 

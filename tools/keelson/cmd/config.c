@@ -94,10 +94,8 @@ static int refuse_fixed(const struct config *g, const struct cluster *c, const s
 
 static int check_nginx(const struct cluster *c, struct err *reterr)
 {
-    struct api *a = cluster_admin(c, reterr);
-    const int rv = a == NULL ? ERR_TLS : nginx_refuse_global_guards(a, reterr);
-    api_close(a);
-    return rv;
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
+    return a == NULL ? ERR_TLS : nginx_refuse_global_guards(a, reterr);
 }
 
 static int plan_change(const struct config *g, const struct cluster *c, struct cluster *wanted, struct err *reterr)
@@ -117,17 +115,14 @@ static int plan_change(const struct config *g, const struct cluster *c, struct c
 
 static int refuse_dropped_flags(const struct config *g, const struct cluster *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct buf text = {0}, flags = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf text = {0}, flags = {0};
     const bool is_read = handover_encryption(c, &text, NULL) == 0 && text.size > 0;
     const int rv =
         config_check_dropped(g, c, is_read ? handover_parse_encryption(d, buf_slice(&text)) : NULL, &flags, reterr);
     if (flags.size > 0)
         (void)fprintf(stderr, "keelson: the file drops these flags: %s\n", flags.data);
 
-    buf_release(&text);
-    buf_release(&flags);
-    json_doc_free(d);
     return rv;
 }
 
@@ -141,8 +136,8 @@ static bool reads_plaintext(const struct json *entry)
 
 static void warn_of_first_encryption(const struct cluster *c, const struct cluster *wanted)
 {
-    struct json_doc *d = json_doc_new();
-    struct buf before = {0}, after = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf before = {0}, after = {0};
     const bool is_first = handover_encryption(c, &before, NULL) == 0 && before.size == 0 &&
                           handover_encryption(wanted, &after, NULL) == 0 && after.size > 0;
     const struct json *entries =
@@ -154,10 +149,6 @@ static void warn_of_first_encryption(const struct cluster *c, const struct clust
     if (refuses)
         (void)fprintf(stderr, "keelson: warning: an entry of the encryption configuration lacks the provider identity, "
                               "so its existing objects can become unreadable. Add it until you have rewritten them\n");
-
-    buf_release(&before);
-    buf_release(&after);
-    json_doc_free(d);
 }
 
 /* A change saves today's defaults, and restarts processes with the installed programs. */
@@ -183,7 +174,7 @@ static int refuse_losses(const struct config *g, const struct cluster *c, const 
 /* Values are left out, because they may hold passwords. */
 static void print_changes(const struct cluster *c, const struct cluster *wanted, bool with_restarts)
 {
-    struct buf keys = {0}, names = {0}, text = {0};
+    SCOPED(buf_release) struct buf keys = {0}, names = {0}, text = {0};
     for (const struct setting *s = settings; s->key != NULL; s++)
         if (setting_differs(s, c, wanted))
             buf_printf(&keys, "%s%s", keys.size > 0 ? ", " : "", s->key);
@@ -196,19 +187,15 @@ static void print_changes(const struct cluster *c, const struct cluster *wanted,
         (void)printf("all hosts need the same podNetwork: apply it on every node, too\n");
     if (c->no_default_apparmor != wanted->no_default_apparmor)
         (void)printf("nodes take defaultAppArmor only when they join: apply it on every existing node, too\n");
-    buf_release(&keys);
-    buf_release(&names);
-    buf_release(&text);
 }
 
 /* --- the command --- */
 
 static void print_settings(const struct cluster *c)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     config_print(c, &text);
     (void)fputs(text.data, stdout);
-    buf_release(&text);
 }
 
 /* Waits for a change that is in progress: the supervisor's, or that of a command that has lost its terminal. */
@@ -245,7 +232,7 @@ static int load(const char *verb, const char *directory, struct cluster *c, stru
 /* Returns 1 if the same command was interrupted before. */
 static int record_command(const struct cluster *c, const struct config *g, struct err *reterr)
 {
-    struct buf arguments = {0}, earlier = {0};
+    SCOPED(buf_release) struct buf arguments = {0}, earlier = {0};
     char *file = realpath(g->file, NULL);
     buf_append_str(&arguments, "config apply");
     unfinished_append(&arguments, file != NULL ? file : g->file);
@@ -257,8 +244,6 @@ static int record_command(const struct cluster *c, const struct config *g, struc
         rollout_forget(c);
         rv = state_write(c, UNFINISHED_APPLY, buf_slice(&arguments), reterr);
     }
-    buf_release(&arguments);
-    buf_release(&earlier);
     free(file);
     return rv;
 }

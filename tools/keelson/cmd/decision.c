@@ -50,7 +50,7 @@ static void print_names(const struct json *refused, struct buf *out)
 
 static void print_refused(const struct json *decision, struct buf *out)
 {
-    struct buf names = {0};
+    SCOPED(buf_release) struct buf names = {0};
     size_t width = strlen("NODES");
     struct json_iterator i = json_iterate(json_get(decision, "refused"));
     while (json_next(&i)) {
@@ -70,7 +70,6 @@ static void print_refused(const struct json *decision, struct buf *out)
     const int64_t others = json_int_at(decision, "others", 0);
     if (others > 0)
         buf_printf(out, "%d other node%s could not run it either\n", (int)others, others == 1 ? "" : "s");
-    buf_release(&names);
 }
 
 static void print_changes(const struct json *decision, struct buf *out)
@@ -92,7 +91,7 @@ static void print_scores(const struct json *decision, struct buf *out)
 {
     const struct json *scores = json_get(decision, "scores");
     struct json_iterator nodes = json_iterate(scores), plugins = json_iterate(NULL);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = json_new_object(d);
     buf_printf(out, "\n%-32s", "SCORES BY");
     while (json_next(&nodes)) {
@@ -119,7 +118,6 @@ static void print_scores(const struct json *decision, struct buf *out)
         buf_printf(out, " %*d", (int)MAX(json_string_at(nodes.value, "node").size, (size_t)12),
                    (int)json_int_at(nodes.value, "score", 0));
     buf_append_char(out, '\n');
-    json_doc_free(d);
 }
 
 static void print_placed(const struct json *decision, struct slice node, struct buf *out)

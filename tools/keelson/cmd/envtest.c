@@ -138,7 +138,7 @@ static const char *our_name(const char *program, const struct flag_mapping *row,
 
 static void pass_one(const struct given_flags *f, const struct given *g, const char *ours, struct process_plan *p)
 {
-    struct buf value = {0};
+    SCOPED(buf_release) struct buf value = {0};
 
     for (const struct given *one = list_has(lists, slice_str(g->name)) ? f->all : g; one <= g; one++)
         if (strcmp(one->name, g->name) == 0)
@@ -146,13 +146,12 @@ static void pass_one(const struct given_flags *f, const struct given *g, const c
 
     if (value.size > 0)
         word(p, ours, value.data);
-    buf_release(&value);
 }
 
 /* Translates the flags that have an equivalent, and warns about the others. */
 static void pass_on(struct given_flags *f, const char *program, const struct flag_mapping *rows, struct process_plan *p)
 {
-    struct buf ignored = {0};
+    SCOPED(buf_release) struct buf ignored = {0};
 
     for (const struct given *g = f->all; g < f->all + f->count; g++) {
         const struct flag_mapping *row = rows;
@@ -168,7 +167,6 @@ static void pass_on(struct given_flags *f, const char *program, const struct fla
 
     if (ignored.size > 0)
         (void)fprintf(stderr, "%s: ignoring unsupported flags:%s\n", program, ignored.data);
-    buf_release(&ignored);
 }
 
 /* --- addresses --- */
@@ -209,8 +207,8 @@ static int address_read(const char *text, struct sockaddr_in *ret, struct err *r
 static int identity(const char *directory, char *member, char *cluster, struct err *reterr)
 {
     uint64_t ids[3];
-    struct buf text = {0};
-    char *path = mem_printf("%s/identity", directory);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *path = mem_printf("%s/identity", directory);
     int rv = directory_make(directory, 0700, reterr);
     if (rv == 0 && access(path, F_OK) != 0) {
         rv = random_bytes(ids, sizeof ids, reterr);
@@ -223,8 +221,6 @@ static int identity(const char *directory, char *member, char *cluster, struct e
     }
     if (rv == 0 && sscanf(text.data, "%16[0-9a-f] %32[0-9a-f]", member, cluster) != 2)
         rv = err_set(reterr, ERR_CORRUPT, "%s is corrupt: remove the directory %s", path, directory);
-    buf_release(&text);
-    mem_free(path);
     return rv;
 }
 
@@ -263,9 +259,8 @@ static int plan_etcd(struct given_flags *f, struct process_plan *p, struct err *
     (void)snprintf(text, sizeof text, "%s=%s", member, client);
     word(p, "members", text);
     word(p, "clients", text);
-    char *directory = mem_printf("%s/store", data);
+    SCOPED_TEXT char *directory = mem_printf("%s/store", data);
     word(p, "data", directory);
-    mem_free(directory);
     return 0;
 }
 

@@ -315,11 +315,10 @@ static int wait_end(const struct cluster *c, int parent, struct err *reterr)
     }
     for (size_t i = 0; i < count; i++) {
         if (rv == 0 && fds[0].revents == 0 && fds[1].revents == 0 && fds[2 + i].revents != 0) {
-            struct buf tail = {0};
+            SCOPED(buf_release) struct buf tail = {0};
             log_tail(c, m, plans[i].name, 5, &tail);
             rv = err_set(reterr, ERR_UNAVAILABLE, "%s has exited, so the cluster was stopped; its last log lines:\n%s",
                          plans[i].name, tail.size == 0 ? "(none)" : tail.data);
-            buf_release(&tail);
         }
         plan_release(&plans[i]);
     }

@@ -15,10 +15,9 @@
 /* The Nodes are silent until the report is done. The user's arguments come last, so they count. */
 static int plan_rehearsal(const struct source *s, struct cluster *c, struct err *reterr)
 {
-    char *given = mem_strdup(c->apiserver_arguments);
+    SCOPED_TEXT char *given = mem_strdup(c->apiserver_arguments);
     const int size =
         snprintf(c->apiserver_arguments, sizeof c->apiserver_arguments, "--emulated-version=1.%u %s", s->minor, given);
-    mem_free(given);
 
     (void)snprintf(c->node_grace, sizeof c->node_grace, "1h");
     return (size_t)size < sizeof c->apiserver_arguments
@@ -44,16 +43,14 @@ int copy_plan(const struct source *s, struct cluster *c, struct err *reterr)
 
 int copy_restore(struct source *s, const struct cluster *c, struct err *reterr)
 {
-    char *keys = mem_printf(KEELSON_ENCRYPTION_FILE, c->directory),
-         *store = mem_printf("%s/data/%s/store", c->directory, c->members[0].name);
+    SCOPED_TEXT char *keys = mem_printf(KEELSON_ENCRYPTION_FILE, c->directory),
+                     *store = mem_printf("%s/data/%s/store", c->directory, c->members[0].name);
     int rv = c->has_encryption_key ? file_write(keys, json_string_at(s->handover, "encryption.text"), 0600, reterr) : 0;
     if (rv == 0)
         rv = source_restore(s, c, store, reterr);
     if (rv == 0)
         (void)printf(
             "this copy simulates its nodes, skips admission webhooks, and connects to nothing outside itself\n");
-    mem_free(keys);
-    mem_free(store);
     return rv;
 }
 
@@ -65,13 +62,11 @@ static int list_name(void *names, const struct json *node, UNUSED struct err *wh
 
 int copy_list_nodes(const struct cluster *c, struct err *reterr)
 {
-    struct api *a = cluster_admin(c, reterr);
-    struct buf names = {0};
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
+    SCOPED(buf_release) struct buf names = {0};
     int rv = a == NULL ? ERR_TLS : api_each(a, "/api/v1/nodes?limit=500", list_name, &names, reterr);
     if (rv == 0)
         rv = state_write(c, KEELSON_ADOPTED_FILE, buf_slice(&names), reterr);
-    buf_release(&names);
-    api_close(a);
     return rv;
 }
 
@@ -79,12 +74,9 @@ int copy_list_nodes(const struct cluster *c, struct err *reterr)
 int simulated_nodes_await(const struct cluster *c, struct err *reterr)
 {
     char room[DECIMAL_TEXT_SIZE];
-    struct api *a = cluster_admin(c, reterr);
-    char *name = mem_printf(KEELSON_SIMULATED_PREFIX "-%s", decimal_text(c->local.simulated - 1, room).data),
-         *path = kube_path("/api/v1/nodes/%s", name);
-    const int rv = a == NULL ? ERR_TLS : api_await(a, path, node_is_ready, NODE_READY_MS, NULL, NULL, reterr);
-    mem_free(name);
-    mem_free(path);
-    api_close(a);
-    return rv;
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
+    SCOPED_TEXT char *name =
+                         mem_printf(KEELSON_SIMULATED_PREFIX "-%s", decimal_text(c->local.simulated - 1, room).data),
+                     *path = kube_path("/api/v1/nodes/%s", name);
+    return a == NULL ? ERR_TLS : api_await(a, path, node_is_ready, NODE_READY_MS, NULL, NULL, reterr);
 }

@@ -33,26 +33,24 @@ static int bind_role(const struct cluster *c, bool on, struct err *reterr)
     struct api *a = cluster_api(c, "admin", NULL, 0, reterr);
     if (a == NULL)
         return ERR_TLS;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *response;
     int rv = 0;
     if (on) {
-        char *body = mem_printf("{\"metadata\":{\"name\":\"" ROLE ":%s\"},\"roleRef\":{\"apiGroup\":"
-                                "\"rbac.authorization.k8s.io\",\"kind\":\"ClusterRole\",\"name\":\"" ROLE "\"},"
-                                "\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"User\",\"name\":"
-                                "\"%s:%s\"}]}",
-                                c->host.name, user_prefix(c), c->host.name);
+        SCOPED_TEXT char *body =
+            mem_printf("{\"metadata\":{\"name\":\"" ROLE ":%s\"},\"roleRef\":{\"apiGroup\":"
+                       "\"rbac.authorization.k8s.io\",\"kind\":\"ClusterRole\",\"name\":\"" ROLE "\"},"
+                       "\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"User\",\"name\":"
+                       "\"%s:%s\"}]}",
+                       c->host.name, user_prefix(c), c->host.name);
         rv = api_make(a, BINDINGS, body, reterr);
-        mem_free(body);
     } else {
-        char *path = kube_path(BINDINGS "/" ROLE ":%s", c->host.name);
+        SCOPED_TEXT char *path = kube_path(BINDINGS "/" ROLE ":%s", c->host.name);
         const struct api_deletion evidence = {.exception =
                                                   "the command revokes this host's binding, whatever it holds"};
         const int status = api_delete(a, path, evidence, d, &response, reterr);
         rv = status == 404 ? 0 : api_result(status, reterr);
-        mem_free(path);
     }
-    json_doc_free(d);
     api_close(a);
     return rv;
 }

@@ -65,7 +65,7 @@ static enum outcome judge_annotations(const struct json *ingress, struct buf *wo
 
 static enum outcome judge_paths(const struct json *ingress, struct buf *lines)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *values = nginx_values(d, ingress);
     const size_t before = lines->size;
     for (struct json_iterator rule = json_iterate(json_at(ingress, "spec.rules")); json_next(&rule);)
@@ -79,7 +79,6 @@ static enum outcome judge_paths(const struct json *ingress, struct buf *lines)
                 buf_printf(lines, "  differs: the path %.*s: %s\n", SLICE_ARGS(nginx_is_text(path) ? path : SLICE("")),
                            why);
         }
-    json_doc_free(d);
     return lines->size > before ? DIFFERS : WORKS;
 }
 
@@ -88,7 +87,7 @@ static void judge(const struct json *ingress, const char *file, struct tally *t)
 {
     static const char *const words[] = {"works", "differs", "refused"};
     const struct slice namespace = json_string_at(ingress, "metadata.namespace");
-    struct buf works = {0}, lines = {0};
+    SCOPED(buf_release) struct buf works = {0}, lines = {0};
     const enum outcome annotations = judge_annotations(ingress, &works, &lines), paths = judge_paths(ingress, &lines);
     enum outcome outcome = MAX(annotations, paths);
     if (file != NULL && !slice_is(json_string_at(ingress, "apiVersion"), "networking.k8s.io/v1")) {
@@ -101,8 +100,6 @@ static void judge(const struct json *ingress, const char *file, struct tally *t)
                  namespace.size > 0 ? "/" : "", SLICE_ARGS(json_string_at(ingress, "metadata.name")), words[outcome],
                  works.data);
     t->of[outcome]++;
-    buf_release(&works);
-    buf_release(&lines);
 }
 
 /* --- ingress-nginx's ConfigMap --- */
@@ -135,9 +132,8 @@ static void hide_quotation(struct err *why)
         return;
 
     const struct slice place = slice_cut(&rest, ':');
-    char *line = mem_slice_dup(slice_has_prefix(place, SLICE(" line ")) ? place : SLICE(" a value"));
+    SCOPED_TEXT char *line = mem_slice_dup(slice_has_prefix(place, SLICE(" line ")) ? place : SLICE(" a value"));
     (void)err_set(why, why->code, "yaml:%s is invalid, and is not shown because the file may have a Secret", line);
-    mem_free(line);
 }
 
 static void report_unreadable(const char *file, const char *why, struct tally *t)
@@ -149,9 +145,9 @@ static void report_unreadable(const char *file, const char *why, struct tally *t
 /* A directory also holds values, kustomizations and templates, which matter only if they may have an Ingress. */
 static void check_file(const char *file, bool is_named, struct tally *t)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *objects = NULL;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct err why;
     const int error = strcmp(file, "-") == 0 ? fd_read_all(STDIN_FILENO, (size_t)DIRECTORY_BYTES_MAX, &text) : 0;
     const int rv = error != 0               ? err_set_errno(&why, error, "read")
@@ -170,8 +166,6 @@ static void check_file(const char *file, bool is_named, struct tally *t)
             judge(i.value, name, t);
         else if (slice_is(json_string_at(i.value, "kind"), "ConfigMap"))
             judge_config_map(i.value, name, t);
-    buf_release(&text);
-    json_doc_free(d);
 }
 
 static void check_path(const char *path, struct tally *t)
@@ -181,13 +175,12 @@ static void check_path(const char *path, struct tally *t)
         check_file(path, true, t);
         return;
     }
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     for (struct json_iterator i = json_iterate(directory_list(d, path)); json_next(&i);)
         if (json_get(i.value, "error") != NULL)
             report_unreadable(json_string_at(i.value, "path").data, json_string_at(i.value, "error").data, t);
         else
             check_file(json_string_at(i.value, "path").data, false, t);
-    json_doc_free(d);
 }
 
 static int see_ingress(void *tally, const struct json *ingress, UNUSED struct err *why)

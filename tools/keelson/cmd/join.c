@@ -105,10 +105,10 @@ static bool find_hashed(const struct joining *j, const struct buf *all, struct s
 /* Sets j->ca. `trusted` is the PEM of a CA; NULL: the server is not verified. */
 static int fetch_cas(struct joining *j, const char *trusted, struct err *reterr)
 {
-    struct api *a = api_open(&(struct api_options){.address = j->address, .ca = trusted});
-    struct json_doc *d = json_doc_new();
+    SCOPED_API struct api *a = api_open(&(struct api_options){.address = j->address, .ca = trusted});
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *map, *config = NULL;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int rv = api_get(a, "/api/v1/namespaces/kube-public/configmaps/cluster-info", d, &map, reterr);
     if (rv == 0 && yaml_to_json(json_string_at(map, "data.kubeconfig"), &text, NULL) == 0)
         (void)json_parse(d, buf_slice(&text), &config, NULL); /* invalid JSON has no CA */
@@ -119,9 +119,6 @@ static int fetch_cas(struct joining *j, const char *trusted, struct err *reterr)
     if (rv == 0 &&
         (base64_decode(json_string(json_get(cluster, "certificate-authority-data")), &j->ca) != 0 || j->ca.size == 0))
         rv = err_set(reterr, ERR_CORRUPT, "%s does not publish its CA certificate", j->address);
-    buf_release(&text);
-    json_doc_free(d);
-    api_close(a);
     return rv;
 }
 
@@ -132,10 +129,9 @@ static int find_ca(struct joining *j, struct err *reterr)
     int rv = fetch_cas(j, NULL, reterr);
     if (rv == 0 && !find_hashed(j, &j->ca, &hashed))
         rv = err_set(reterr, ERR_IDENTITY, "--ca-hash does not match the CA of the cluster at %s", j->address);
-    char *trusted = mem_slice_dup(hashed);
+    SCOPED_TEXT char *trusted = mem_slice_dup(hashed);
     if (rv == 0 && hashed.size < j->ca.size)
         rv = fetch_cas(j, trusted, reterr);
-    mem_free(trusted);
     return rv;
 }
 
@@ -189,7 +185,7 @@ static int join_node(struct joining *j, struct err *reterr)
 
 static int take_cas(struct joining *j, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct join_token plain = j->token;
     plain.key[0] = '\0'; /* the key is never sent */
     token_print(&plain, &text);
@@ -201,7 +197,6 @@ static int take_cas(struct joining *j, struct err *reterr)
     if (rv == 0)
         rv = handover_take_cas(j->handover, j->c, reterr);
     api_close(a);
-    buf_release(&text);
     return rv == 0 ? certificates_issue(j->c, reterr) : rv;
 }
 
@@ -252,7 +247,7 @@ static int check_with_masters(struct joining *j, struct api *a, struct err *rete
 static int set_store_aside(struct cluster *c, struct err *reterr)
 {
     uint64_t id;
-    char *store = own_store_path(c), *aside = mem_printf("%s.retired.%s", store, c->members[0].store_id);
+    SCOPED_TEXT char *store = own_store_path(c), *aside = mem_printf("%s.retired.%s", store, c->members[0].store_id);
     int rv = random_bytes(&id, sizeof id, reterr);
     if (rv == 0)
         rv = rejoin_stop(c, reterr);
@@ -264,8 +259,6 @@ static int set_store_aside(struct cluster *c, struct err *reterr)
     }
     if (rv == 0)
         (void)snprintf(c->members[0].store_id, sizeof c->members[0].store_id, "%016" PRIx64, id);
-    mem_free(store);
-    mem_free(aside);
     return rv;
 }
 
@@ -310,11 +303,10 @@ static int join_store(struct joining *j, bool is_retired, struct err *reterr)
  * The supervisor publishes the same until it succeeds. */
 static int publish_master(const struct cluster *c, struct err *reterr)
 {
-    struct api *a = cluster_admin(c, reterr);
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
     const int rv = a == NULL ? ERR_TLS : install_warn_of_refusal(permissions_publish(a, c, reterr), reterr);
     if (rv == 0)
         kubelets_advise(a, c);
-    api_close(a);
     return rv;
 }
 
@@ -353,7 +345,7 @@ static int check_origin(struct joining *j, const struct buf *own_ca, struct err 
 /* Sets j->ca and j->is_revoked. */
 static int same_cluster(struct joining *j, struct err *reterr)
 {
-    struct buf own = {0};
+    SCOPED(buf_release) struct buf own = {0};
     struct slice unused;
     int rv = pki_read(j->c, "ca.crt", &own, reterr);
     const bool knows_ca = rv == 0 && find_hashed(j, &own, &unused);
@@ -367,14 +359,13 @@ static int same_cluster(struct joining *j, struct err *reterr)
         buf_append_slice(&j->ca, buf_slice(&own));
         rv = 0;
     }
-    buf_release(&own);
     return rv;
 }
 
 static int check_epoch(struct joining *j, struct slice ca, struct err *reterr)
 {
     struct api *a = api_open(&(struct api_options){.address = j->address, .ca = ca.data});
-    struct buf id = {0};
+    SCOPED(buf_release) struct buf id = {0};
     const int status = api_probe(a, "/readyz?store-id", &id, reterr);
     const bool is_known = status == 200 && id.size == sizeof j->c->id - 1;
     const uint64_t own = cluster_has_store(j->c) ? epoch_of(slice_str(j->c->id)) : 0;
@@ -386,7 +377,6 @@ static int check_epoch(struct joining *j, struct slice ca, struct err *reterr)
                      "the master at %s is obsolete: this host knows a later recovery or restore of the cluster. Use "
                      "the command that keelson token prints on a current master",
                      j->address);
-    buf_release(&id);
     return rv;
 }
 
@@ -403,10 +393,9 @@ static int refuse_keys_on_node(const struct cluster *c, struct err *reterr)
 static void abandon(const struct joining *j, bool owns_leaves)
 {
     const struct cluster *c = j->c;
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     for (struct slice rest = buf_slice(&j->new_files); list_next(&rest, &path);)
         (void)unlink(path.data); /* it may not have been written */
-    buf_release(&path);
 
     const int rv = owns_leaves ? keys_remove_issued(c, NULL) : 0;
     if (keys_remove_provisional(c, NULL) == 0 && rv == 0)
@@ -486,10 +475,9 @@ static int find_master(struct joining *j, struct err *reterr)
                *all = j->address[0] != '\0' ? j->address : j->c->host.apiservers;
     for (const uint64_t end_ms = monotonic_ms() + MASTERS_MS; monotonic_ms() < end_ms; sleep_ms(AGAIN_MS)) {
         for (struct slice rest = slice_str(all); rest.size > 0;) {
-            char *address = mem_slice_dup(slice_cut(&rest, ','));
+            SCOPED_TEXT char *address = mem_slice_dup(slice_cut(&rest, ','));
             if (api_probe(cluster_api(j->c, identity, address, PROBE_MS, reterr), "/readyz", NULL, reterr) == 200)
                 j->api = cluster_api(j->c, identity, address, 0, reterr);
-            mem_free(address);
             if (j->api != NULL)
                 return 0;
         }

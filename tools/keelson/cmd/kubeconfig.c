@@ -25,7 +25,7 @@ static bool is_plain(const char *name)
 static int print(const struct cluster *c, const char *user, const char *const *groups, int64_t valid_s,
                  struct err *reterr)
 {
-    struct buf ca = {0}, certificate = {0}, key = {0}, text = {0};
+    SCOPED(buf_release) struct buf ca = {0}, certificate = {0}, key = {0}, text = {0};
     char endpoint[320];
     clocks_warn(c);
     plan_public_endpoint(c, endpoint, sizeof endpoint);
@@ -37,10 +37,6 @@ static int print(const struct cluster *c, const char *user, const char *const *g
                         &text);
         (void)printf("%s", text.data);
     }
-    buf_release(&ca);
-    buf_release(&certificate);
-    buf_release(&key);
-    buf_release(&text);
     return rv;
 }
 
@@ -78,7 +74,7 @@ static int check_and_print(const struct cluster *c, const char *user, char *list
 int keelson_kubeconfig(struct keelson_args a)
 {
     const char *directory = KEELSON_STATE_DIR, *user = NULL, *valid = NULL;
-    struct buf groups = {0};
+    SCOPED(buf_release) struct buf groups = {0};
     const struct flag flags[] = {
         {.name = "user",
          .type = FLAG_TEXT,
@@ -96,6 +92,5 @@ int keelson_kubeconfig(struct keelson_args a)
     int rv = cluster_open(a, flags, KEELSON_KUBECONFIG_USAGE, &directory, &c, NULL);
     if (rv < 0)
         rv = check_and_print(&c, user, groups.data, valid);
-    buf_release(&groups);
     return rv;
 }

@@ -112,11 +112,10 @@ static void print_kept(const struct cluster *c, struct kept_volumes v)
 /* A restore often follows. Neither status nor doctor works then, and the record of early removals is gone. */
 static void print_history(const struct cluster *c)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (!state_is_absent(c, "backups/archive"))
         (void)archive_describe(c, "  ", &text); /* the text names the gaps */
     (void)printf("%.*s", SLICE_ARGS(buf_slice(&text)));
-    buf_release(&text);
 
     removed_early_print_here(c);
 }
@@ -142,12 +141,11 @@ static void matches_remove(const char *path, const char *pattern, bool with_dire
     for (const struct dirent *e; (e = readdir(directory)) != NULL;) {
         if (list_has(". ..", slice_str(e->d_name)) || fnmatch(pattern, e->d_name, FNM_EXTMATCH) != 0)
             continue;
-        char *entry = mem_printf("%s/%s", path, e->d_name);
+        SCOPED_TEXT char *entry = mem_printf("%s/%s", path, e->d_name);
         if (with_directories && is_plain_directory(entry, path))
             directory_remove(entry);
         else
             (void)unlink(entry); /* a mount point stays */
-        mem_free(entry);
     }
     (void)closedir(directory);
 }
@@ -191,19 +189,16 @@ static void node_state_remove(const char *data, const char *node)
 static void own_volumes_remove(const char *node)
 {
     struct stat st;
-    char *volumes = mem_printf("%s/volumes", node), *record = mem_printf("%s/volumes-made", node);
+    SCOPED_TEXT char *volumes = mem_printf("%s/volumes", node), *record = mem_printf("%s/volumes-made", node);
     DIR *made = lstat(volumes, &st) == 0 && S_ISDIR(st.st_mode) ? opendir(record) : NULL;
     for (const struct dirent *e; made != NULL && (e = readdir(made)) != NULL;) {
-        char *volume = mem_printf("%s/%s", volumes, e->d_name);
+        SCOPED_TEXT char *volume = mem_printf("%s/%s", volumes, e->d_name);
         if (slice_has_prefix(slice_str(e->d_name), SLICE("pvc-")) && is_plain_directory(volume, volumes))
             directory_remove(volume);
-        mem_free(volume);
     }
 
     if (made != NULL)
         (void)closedir(made);
-    mem_free(volumes);
-    mem_free(record);
 }
 
 static void volumes_remove(const char *node)
@@ -215,7 +210,7 @@ static void volumes_remove(const char *node)
 /* On a host without pods, the directory has an operator's files or the volumes of an earlier installation. */
 static void node_remove(const struct cluster *c, const char *data, bool keep_volumes)
 {
-    char *node = mem_printf("%s/node", data);
+    SCOPED_TEXT char *node = mem_printf("%s/node", data);
     const bool is_own = plan_find(c, "node") != NULL;
     if (is_own)
         node_state_remove(data, node);
@@ -227,7 +222,6 @@ static void node_remove(const struct cluster *c, const char *data, bool keep_vol
         else
             (void)rmdir(node); /* only if it is empty */
     }
-    mem_free(node);
 }
 
 /* A disk or a link's target loses only keelson's names. A plain directory goes whole. */
@@ -236,10 +230,9 @@ static void store_remove(const struct cluster *c, const char *data, const char *
     if (plan_find(c, member) == NULL)
         return;
 
-    char *path = mem_printf("%s/%s", data, member);
+    SCOPED_TEXT char *path = mem_printf("%s/%s", data, member);
     entries_remove(path, STORE_STATE);
     entries_remove(data, member);
-    mem_free(path);
 }
 
 /* Removes the files that keelson created, and the directory itself only if it is then empty. */
@@ -270,9 +263,8 @@ static void files_remove(const struct cluster *c, bool keep_volumes)
                                         UNFINISHED_REMOVE,
                                         UNFINISHED_UPGRADE};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        char *path = mem_printf("%s/%s", c->directory, names[i]);
+        SCOPED_TEXT char *path = mem_printf("%s/%s", c->directory, names[i]);
         directory_remove(path);
-        mem_free(path);
     }
     last_files_remove(c);
 }

@@ -14,9 +14,8 @@
 static bool find(const struct cluster *c, const char *wanted, char **ret_place)
 {
     for (struct process_iterator i = plan_iterate(c, NULL); plan_next(&i);) {
-        char *whole = mem_printf("%s.%s", i.member->name, i.name);
+        SCOPED_TEXT char *whole = mem_printf("%s.%s", i.member->name, i.name);
         const bool is_wanted = strcmp(wanted, i.name) == 0 || strcmp(wanted, whole) == 0;
-        mem_free(whole);
         if (is_wanted) {
             *ret_place = c->host.units ? mem_printf("keelson-%s", i.name) : process_log_path(c, i.member, i.name);
             return true;

@@ -16,9 +16,9 @@
 
 static int cordon(struct api *a, const char *name, bool closed, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *node, *response;
-    char *path = kube_path("/api/v1/nodes/%s", name);
+    SCOPED_TEXT char *path = kube_path("/api/v1/nodes/%s", name);
     int status = 409;
     for (int tries = 0; status == 409 && tries < 10; tries++) { /* the node's status updates cause conflicts */
         status = api_request(a, "GET", path, NULL, d, &node, reterr);
@@ -27,8 +27,6 @@ static int cordon(struct api *a, const char *name, bool closed, struct err *rete
         json_set_bool(d, json_ensure_object(d, node, "spec"), "unschedulable", closed);
         status = api_request(a, "PUT", path, node, d, &response, reterr);
     }
-    mem_free(path);
-    json_doc_free(d);
     return api_result(status, reterr);
 }
 
@@ -46,10 +44,10 @@ static bool stays(const struct json *pod)
 /* Evicts each pod that is not terminating yet. Returns the number of pods that remain, or ERR_*. */
 static int evict_all(struct api *a, const char *name, struct buf *last, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list, *response;
     int left = 0;
-    char *path = kube_path("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", name);
+    SCOPED_TEXT char *path = kube_path("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", name);
     int status = api_request(a, "GET", path, NULL, d, &list, reterr);
     struct json_iterator i = json_iterate(json_get(list, "items"));
     buf_reset(last); /* an earlier obstacle may be gone */
@@ -64,7 +62,8 @@ static int evict_all(struct api *a, const char *name, struct buf *last, struct e
                 buf_printf(last, "%.*s/%.*s is still terminating", SLICE_ARGS(ns), SLICE_ARGS(pod));
             continue;
         }
-        char *evictions = kube_path("/api/v1/namespaces/%.*s/pods/%.*s/eviction", SLICE_ARGS(ns), SLICE_ARGS(pod));
+        SCOPED_TEXT char *evictions =
+            kube_path("/api/v1/namespaces/%.*s/pods/%.*s/eviction", SLICE_ARGS(ns), SLICE_ARGS(pod));
         struct json *eviction = json_new_object(d), *metadata = json_ensure_object(d, eviction, "metadata");
         json_set_str(d, eviction, "apiVersion", "policy/v1");
         json_set_str(d, eviction, "kind", "Eviction");
@@ -77,16 +76,13 @@ static int evict_all(struct api *a, const char *name, struct buf *last, struct e
             buf_reset(last);
             buf_printf(last, "%.*s/%.*s cannot be evicted: %s", SLICE_ARGS(ns), SLICE_ARGS(pod), why.message);
         }
-        mem_free(evictions);
     }
-    mem_free(path);
-    json_doc_free(d);
     return status == 200 ? left : status < 0 ? status : reterr->code;
 }
 
 static int drain(struct api *a, const char *name, struct err *reterr)
 {
-    struct buf last = {0};
+    SCOPED(buf_release) struct buf last = {0};
     const uint64_t end_ms = monotonic_ms() + DRAIN_S * 1000ULL;
     int left = cordon(a, name, true, reterr);
     if (left == 0)
@@ -100,7 +96,6 @@ static int drain(struct api *a, const char *name, struct err *reterr)
         else
             sleep_ms(1000);
     }
-    buf_release(&last);
     return left;
 }
 

@@ -80,17 +80,15 @@ static int check(const struct cluster *c, struct err *reterr)
 
 static int read_id(struct recovering *r, char *ret, size_t size, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *found = NULL;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int rv = host_output(&text, reterr, r->rsctl, "recover", "--dry-run", "--data-dir", r->store, "-w", "json", NULL);
     if (rv == 0)
         rv = json_parse(d, buf_slice(&text), &found, reterr);
     if (rv == 0)
         (void)snprintf(ret, size, "%.*s", SLICE_ARGS(json_string_at(found, "cluster")));
     r->revision = json_int_at(found, "revision", 0);
-    buf_release(&text);
-    json_doc_free(d);
     return rv;
 }
 
@@ -140,12 +138,11 @@ static int make_alone(struct recovering *r, struct err *reterr)
 /* Renames the previous store, so that it does not block the next recovery and its data stays available. */
 static int put_aside(struct recovering *r, struct err *reterr)
 {
-    char *aside = mem_printf("%s.%.12s", r->kept, r->c->id);
+    SCOPED_TEXT char *aside = mem_printf("%s.%.12s", r->kept, r->c->id);
     int rv = file_rename(r->kept, aside, reterr);
     if (rv == 0)
         (void)printf("the previous store is kept in %s (remove it once you have checked that no data is missing)\n",
                      aside);
-    mem_free(aside);
     return rv;
 }
 

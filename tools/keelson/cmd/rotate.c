@@ -85,7 +85,7 @@ static int make_one(const struct cluster *c, size_t at, struct json_doc *d, stru
 {
     const char *name, *file = rotation_ca(at, &name);
     struct json *one = json_ensure_object(d, all, file);
-    struct buf text = {0}, cross = {0};
+    SCOPED(buf_release) struct buf text = {0}, cross = {0};
     char files[4][64], other[64], title[96];
     (void)snprintf(files[0], sizeof files[0], "%s.crt", file);
     (void)snprintf(other, sizeof other, "%s.made", file);
@@ -93,8 +93,8 @@ static int make_one(const struct cluster *c, size_t at, struct json_doc *d, stru
     (void)snprintf(files[2], sizeof files[2], "%s.made.key", file);
     /* The name must differ from the old CA's, because some clients look a CA up by name alone. */
     (void)snprintf(title, sizeof title, "%s %llx", name, (unsigned long long)time(NULL));
-    char *certificate = mem_printf("%s/pki/%s.crt", c->directory, file),
-         *key = mem_printf("%s/pki/%s.key", c->directory, file);
+    SCOPED_TEXT char *certificate = mem_printf("%s/pki/%s.crt", c->directory, file),
+                     *key = mem_printf("%s/pki/%s.key", c->directory, file);
     int rv = ca_make_successor(c, file, other, title, reterr);
     if (rv == 0)
         rv = pki_read(c, files[0], &text, reterr);
@@ -111,23 +111,18 @@ static int make_one(const struct cluster *c, size_t at, struct json_doc *d, stru
         rv = pki_read(c, files[2], &text, reterr);
     json_set_string(d, one, "key", buf_slice(&text));
     for (size_t i = 1; i < 3; i++) { /* from now on they are stored only in the cluster */
-        char *path = mem_printf("%s/pki/%s", c->directory, files[i]);
+        SCOPED_TEXT char *path = mem_printf("%s/pki/%s", c->directory, files[i]);
         (void)unlink(path);
-        mem_free(path);
     }
-    mem_free(certificate);
-    mem_free(key);
-    buf_release(&text);
-    buf_release(&cross);
     return rv;
 }
 
 /* The Secret is created first and only once. A rerun continues with the existing one. */
 static int create_secret(struct rotation *e, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = json_new_object(d), *secret = json_new_object(d), *response;
-    struct buf sealed = {0};
+    SCOPED(buf_release) struct buf sealed = {0};
     int rv = 0;
     (void)printf("creating new CAs\n");
     for (size_t i = 0; rv == 0 && rotation_ca(i, NULL) != NULL; i++)
@@ -140,14 +135,12 @@ static int create_secret(struct rotation *e, struct err *reterr)
         int status = api_request(e->api, "POST", ROTATION_SECRETS, secret, d, &response, reterr);
         rv = status == 409 ? 0 : api_result(status, reterr);
     }
-    buf_release(&sealed);
-    json_doc_free(d);
     return rv;
 }
 
 static int create_record(struct rotation *e, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = NULL, *map = json_new_object(d), *data = json_ensure_object(d, map, "data"), *response;
     char hash[PKI_HASH_TEXT];
     int rv = rotation_fetch(e->api, e->c, d, &all, reterr);
@@ -164,7 +157,6 @@ static int create_record(struct rotation *e, struct err *reterr)
         rv = api_make(e->api, RBAC_PUBLIC "rolebindings", binding, reterr);
     if (rv == 0)
         rv = api_result(api_request(e->api, "POST", ROTATION_MAPS, map, d, &response, reterr), reterr);
-    json_doc_free(d);
     return rv == 0 ? read_data(e, reterr) : rv;
 }
 
@@ -172,28 +164,24 @@ static int create_record(struct rotation *e, struct err *reterr)
 
 static enum rotation_step step_at(const struct rotation *e, const char *prefix, const char *host)
 {
-    char *key = mem_printf("%s%s", prefix, host);
-    const enum rotation_step step = rotation_step_of(json_string(json_get(e->data, key)));
-    mem_free(key);
-    return step;
+    SCOPED_TEXT char *key = mem_printf("%s%s", prefix, host);
+    return rotation_step_of(json_string(json_get(e->data, key)));
 }
 
 static int set_step(const struct rotation *e, const char *prefix, const char *host, enum rotation_step step,
                     struct err *reterr)
 {
-    char *key = mem_printf("%s%s", prefix, host);
-    int rv = set_data(e, key, rotation_step_name(step), reterr);
-    mem_free(key);
-    return rv;
+    SCOPED_TEXT char *key = mem_printf("%s%s", prefix, host);
+    return set_data(e, key, rotation_step_name(step), reterr);
 }
 
 /* A witness can reach only the store, so its instructions are written there. */
 static int ask_witness(struct rotation *e, const char *host, enum rotation_step step, struct err *reterr)
 {
     static const char *const parts[] = {"old", "new", "cross", "sealed"};
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = NULL, *made = json_new_object(d), *store = json_ensure_object(d, made, "store-ca");
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int rv = rotation_fetch(e->api, e->c, d, &all, reterr);
     for (size_t i = 0; i < ARRAY_LEN(parts); i++)
         json_set_string(d, store, parts[i], json_string(json_get(json_get(all, "store-ca"), parts[i])));
@@ -204,19 +192,16 @@ static int ask_witness(struct rotation *e, const char *host, enum rotation_step 
     json_print(made, &text);
     if (rv == 0)
         rv = rotation_witness_put(e->c, host, buf_slice(&text), reterr);
-    buf_release(&text);
-    json_doc_free(d);
     return rv;
 }
 
 static int poll_witness(const struct rotation *e, const char *host, enum rotation_step step, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int rv = rotation_witness_get(e->c, host, &text, reterr);
     struct slice at = buf_slice(&text);
     if (rv == 0 && slice_equal(slice_cut(&at, ' '), json_string_at(e->data, "id")) && rotation_step_of(at) == step)
         rv = set_step(e, "done.", host, step, reterr);
-    buf_release(&text);
     return rv;
 }
 
@@ -273,7 +258,7 @@ static void add_name(char *names, size_t size, struct slice name)
 
 static int look_at_nodes(const struct rotation *e, enum rotation_step step, struct nodes_seen *ret, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list;
     int status = api_request(e->api, "GET", "/api/v1/nodes", NULL, d, &list, reterr);
     struct json_iterator i = json_iterate(json_get(list, "items"));
@@ -294,7 +279,6 @@ static int look_at_nodes(const struct rotation *e, enum rotation_step step, stru
         ret->behind += node_is_ready(i.value);
         add_name(ret->names, sizeof ret->names, name);
     }
-    json_doc_free(d);
     return api_result(status, reterr);
 }
 

@@ -79,14 +79,13 @@ static bool has_pods_value(struct keelson_args a)
 
 static int restore_store(struct restoring *r, struct err *reterr)
 {
-    char *data = mem_printf("%s/data/%s", r->c->directory, r->c->members[0].name);
+    SCOPED_TEXT char *data = mem_printf("%s/data/%s", r->c->directory, r->c->members[0].name);
     directory_remove(r->half); /* left by an interrupted restore */
     int rv = directory_make(data, 0755, reterr);
     if (rv == 0)
         rv = source_restore(&r->source, r->c, r->half, reterr);
     if (rv == 0)
         rv = take_role(r, reterr);
-    mem_free(data);
     return rv == 0 ? file_rename(r->half, r->store, reterr) : rv;
 }
 
@@ -95,7 +94,7 @@ static int restore_store(struct restoring *r, struct err *reterr)
 /* Keeps the key first, so that the recorded command does not contain it. */
 static int record_command(const struct restoring *r, struct err *reterr)
 {
-    struct buf arguments = {0};
+    SCOPED(buf_release) struct buf arguments = {0};
     char key[SEALED_KEY_TEXT];
     sealed_key_print(r->source.file.key, key);
     buf_append_str(&arguments, "snapshot restore");
@@ -116,7 +115,6 @@ static int record_command(const struct restoring *r, struct err *reterr)
     int rv = r->source.foreign ? 0 : backup_key_keep(r->c, key, reterr);
     if (rv == 0)
         rv = unfinished_begin(r->c, arguments.data, reterr);
-    buf_release(&arguments);
     return rv;
 }
 
@@ -245,20 +243,18 @@ static int run_restore(struct restoring *r, struct err *reterr)
 
 static int print_needed_files(const struct json *all, struct cluster *c, struct err *reterr)
 {
-    struct buf files = {0}, file = {0};
+    SCOPED(buf_release) struct buf files = {0}, file = {0};
     const int rv = handover_take_settings(all, c, reterr);
     handover_needed_files(c, &files);
     for (struct slice rest = buf_slice(&files); list_next(&rest, &file);)
         (void)printf("a restore also needs %s, which is not in the backup\n", file.data);
-    buf_release(&files);
-    buf_release(&file);
     return rv;
 }
 
 static int run_verify(struct restoring *r, struct err *reterr)
 {
     struct json *status;
-    char *own_key = mem_printf("%s/backup.key", r->install.directory);
+    SCOPED_TEXT char *own_key = mem_printf("%s/backup.key", r->install.directory);
     if (r->given.key == NULL && access(own_key, R_OK) == 0)
         r->given.key = own_key;
     install_clear_rsctl_env();
@@ -275,7 +271,6 @@ static int run_verify(struct restoring *r, struct err *reterr)
     if (rv == 0)
         rv = print_needed_files(r->source.handover, r->c, reterr);
     source_close(&r->source);
-    mem_free(own_key);
     return rv;
 }
 
@@ -302,7 +297,7 @@ static void print_backups(const char *host, const struct json *backups)
 
 static void print_other_masters(const struct cluster *c)
 {
-    struct api *a = cluster_admin(c, NULL);
+    SCOPED_API struct api *a = cluster_admin(c, NULL);
     struct health_probe f;
     health_probe_collect(c, a, &f);
     for (size_t i = 0; f.api.code == 0 && i < f.masters.count; i++) {
@@ -313,13 +308,12 @@ static void print_other_masters(const struct cluster *c)
     if (f.api.code != 0)
         (void)fprintf(stderr, "keelson: the backups of other masters are unknown: %s\n", f.api.message);
     health_probe_release(&f);
-    api_close(a);
 }
 
 /* Needs no cluster.json, because `keelson down` keeps the backups. */
 static int run_list(const char *directory, struct cluster *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     int rv = master_load(directory, c, reterr);
     if (rv == ERR_NOT_FOUND)
         (void)snprintf(c->directory, sizeof c->directory, "%s", directory);
@@ -331,7 +325,6 @@ static int run_list(const char *directory, struct cluster *c, struct err *reterr
             print_other_masters(c);
         rv = 0;
     }
-    json_doc_free(d);
     return rv;
 }
 

@@ -70,21 +70,17 @@ static void add_problem(void *arg, const char *remedy, const char *problem)
 
 static void add_unfinished(void *arg, const char *arguments)
 {
-    char *remedy = mem_printf("on %s: keelson %s", ((struct responses *)arg)->facts.host, arguments);
-    char *problem = mem_printf("keelson %.*s is still running on this host, or has not finished",
-                               (int)strcspn(arguments, " "), arguments);
+    SCOPED_TEXT char *remedy = mem_printf("on %s: keelson %s", ((struct responses *)arg)->facts.host, arguments);
+    SCOPED_TEXT char *problem = mem_printf("keelson %.*s is still running on this host, or has not finished",
+                                           (int)strcspn(arguments, " "), arguments);
     add_problem(arg, remedy, problem);
-    mem_free(remedy);
-    mem_free(problem);
 }
 
 static void add_died(struct responses *all, const struct row *r)
 {
-    char *remedy = mem_printf("on %s: keelson logs %s", all->facts.host, r->name);
-    char *problem = mem_printf("%s of %s has exited unexpectedly", r->name, all->facts.host);
+    SCOPED_TEXT char *remedy = mem_printf("on %s: keelson logs %s", all->facts.host, r->name);
+    SCOPED_TEXT char *problem = mem_printf("%s of %s has exited unexpectedly", r->name, all->facts.host);
     add_problem(all, remedy, problem);
-    mem_free(remedy);
-    mem_free(problem);
 }
 
 static void ask_cluster(const struct cluster *c, struct responses *all)
@@ -209,7 +205,7 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
     char endpoint[80];
     struct json_doc *d = api->facts.d;
     struct json *all = json_new_object(d);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     plan_endpoint(c, endpoint, sizeof endpoint);
     json_set_str(d, all, "host", c->host.name);
     json_set_str(d, all, "folder", c->directory);
@@ -252,7 +248,6 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
     certificates_each(c, add_certificate, &certificates);
     json_print_pretty(all, &text);
     (void)printf("%s\n", text.data);
-    buf_release(&text);
 }
 
 /* --- as text --- */

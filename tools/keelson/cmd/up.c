@@ -131,10 +131,8 @@ static bool anything_runs(const struct cluster *c)
 
 static int add_ingress_objects(const struct cluster *c, struct err *reterr)
 {
-    struct api *a = cluster_admin(c, reterr);
-    const int rv = a == NULL ? ERR_TLS : ingress_objects_publish(a, c, false, reterr);
-    api_close(a);
-    return rv;
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
+    return a == NULL ? ERR_TLS : ingress_objects_publish(a, c, false, reterr);
 }
 
 /* netproxy has tried to load the module by now. That fails in a container without the host's modules. */
@@ -188,11 +186,10 @@ static void take_down(const struct cluster *c)
         (void)member_end(c, &c->members[i], SIGKILL, true, NULL); /* leftovers() reports processes that survive */
     network_remove(c);
     cgroups_remove(c);
-    struct buf left = {0};
+    SCOPED(buf_release) struct buf left = {0};
     leftovers(c, &left);
     if (left.size > 0)
         (void)fprintf(stderr, "keelson: these could not be removed: %s", left.data);
-    buf_release(&left);
 }
 
 static bool is_other(const char *given, const char *stored) { return given[0] != '\0' && strcmp(given, stored) != 0; }
@@ -217,7 +214,7 @@ static void warn_of_ignored_flags(const struct cluster *given, int64_t masters, 
                  {is_other(given->local.store_roles, c->local.store_roles), "store-roles"},
                  {is_other(given->store_arguments, c->store_arguments), "store-arguments"},
                  {is_other(given->apiserver_arguments, c->apiserver_arguments), "apiserver-arguments"}};
-    struct buf names = {0};
+    SCOPED(buf_release) struct buf names = {0};
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
         if (flags[i].differs)
             buf_printf(&names, " --%s", flags[i].name);
@@ -227,7 +224,6 @@ static void warn_of_ignored_flags(const struct cluster *given, int64_t masters, 
                       "keelson: warning: the cluster exists, so these flags are ignored:%s. For a new cluster, "
                       "run keelson down --dir %s first, which deletes this one\n",
                       names.data, c->directory);
-    buf_release(&names);
 }
 
 static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, struct err *reterr)

@@ -45,11 +45,10 @@ static struct json *ask_or_warn(struct api *a, char *path, struct json_doc *d)
 static int read_decision(struct api *a, const struct json *event, struct json_doc *d, struct json **ret,
                          struct err *reterr)
 {
-    char *path = kube_path(SCHEDULER_DECISION_PATH "/api/v1/namespaces/%.*s/events/%.*s",
-                           SLICE_ARGS(json_string_at(event, "metadata.namespace")),
-                           SLICE_ARGS(json_string_at(event, "metadata.name")));
+    SCOPED_TEXT char *path = kube_path(SCHEDULER_DECISION_PATH "/api/v1/namespaces/%.*s/events/%.*s",
+                                       SLICE_ARGS(json_string_at(event, "metadata.namespace")),
+                                       SLICE_ARGS(json_string_at(event, "metadata.name")));
     const int rv = ask(a, path, d, ret, reterr);
-    mem_free(path);
     return rv == ERR_NOT_FOUND ? 0 : rv;
 }
 
@@ -128,9 +127,9 @@ static struct json *read_volume_nodes(struct api *a, const struct json *claims, 
 
 static int look(struct api *a, struct slice namespace, struct slice name)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *pod = NULL, *events = NULL, *decision = NULL;
-    struct buf path = {0}, text = {0};
+    SCOPED(buf_release) struct buf path = {0}, text = {0};
     struct err err;
     kube_path_append(&path, "/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
     int rv = ask(a, path.data, d, &pod, &err);
@@ -151,9 +150,6 @@ static int look(struct api *a, struct slice namespace, struct slice name)
         decision_print(&facts, (int64_t)clock_wall_ms(api_clock(a)) * 1000, &text);
         (void)fputs(text.data, stdout);
     }
-    buf_release(&path);
-    buf_release(&text);
-    json_doc_free(d);
     return rv == 0 ? 0 : complain(&err);
 }
 
@@ -177,12 +173,12 @@ static int find_waiting(struct api *a, const struct json *claim, struct json_doc
 
 static int look_at_claim(struct api *a, struct slice namespace, struct slice name)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *claim = NULL;
     const struct json *pod = NULL;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct err err;
-    char *path =
+    SCOPED_TEXT char *path =
         kube_path(RESOURCE_API "/namespaces/%.*s/resourceclaims/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
     int rv = ask(a, path, d, &claim, &err);
     if (rv == 0 && !decision_print_claim(claim, &text)) {
@@ -194,13 +190,7 @@ static int look_at_claim(struct api *a, struct slice namespace, struct slice nam
     }
     if (text.size > 0)
         (void)fputs(text.data, stdout);
-    const int status = rv != 0       ? complain(&err)
-                       : pod != NULL ? look(a, namespace, json_string_at(pod, "metadata.name"))
-                                     : 0;
-    mem_free(path);
-    buf_release(&text);
-    json_doc_free(d);
-    return status;
+    return rv != 0 ? complain(&err) : pod != NULL ? look(a, namespace, json_string_at(pod, "metadata.name")) : 0;
 }
 
 /* Accepts "pod/web-0", as kubectl does, or the name alone. Returns an empty name for any other kind. */

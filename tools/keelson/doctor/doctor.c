@@ -90,9 +90,8 @@ static bool on_path(const char *program)
     const char *path = getenv("PATH");
     for (struct slice rest = slice_str(path == NULL ? "/usr/sbin:/usr/bin:/sbin:/bin" : path); rest.size > 0;) {
         struct slice directory = slice_cut(&rest, ':');
-        char *file = mem_printf("%.*s/%s", SLICE_ARGS(directory), program);
+        SCOPED_TEXT char *file = mem_printf("%.*s/%s", SLICE_ARGS(directory), program);
         bool there = access(file, X_OK) == 0;
-        mem_free(file);
         if (there)
             return true;
     }
@@ -131,7 +130,7 @@ static void selinux(UNUSED struct doctor *d)
 
 static void forwarding(struct doctor *d)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (runs_containers(d) && text_file_read("/proc/sys/net/ipv4/ip_forward", &text, NULL) == 0 && text.data[0] == '0')
         doctor_report(d, "run sysctl -w net.ipv4.ip_forward=1, and add the setting to /etc/sysctl.d/keelson.conf",
                       "IPv4 forwarding is off: pods cannot reach other hosts");
@@ -141,7 +140,6 @@ static void forwarding(struct doctor *d)
         doctor_report(d,
                       "run sysctl -w net.ipv6.conf.all.forwarding=1, and add the setting to /etc/sysctl.d/keelson.conf",
                       "IPv6 forwarding is off: pods cannot reach other hosts over IPv6");
-    buf_release(&text);
 }
 
 /* True if a container's memory limit covers swap. With cgroup v2 it always does since Linux 6.1. */
@@ -153,7 +151,7 @@ static bool accounts_swap(void)
 
 static void swap(struct doctor *d)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     (void)text_file_read("/proc/swaps", &text, NULL); /* absent without CONFIG_SWAP */
     struct slice devices = buf_slice(&text);
     (void)slice_cut(&devices, '\n'); /* the heading */
@@ -169,7 +167,6 @@ static void swap(struct doctor *d)
                     "swap is on (%.*s): Secrets in memory can be written to it%s", SLICE_ARGS(first),
                     cluster_has_master(d->c) ? ", and a store that is paged out responds late and causes elections"
                                              : "");
-    buf_release(&text);
 }
 
 static void space(struct doctor *d)
@@ -179,12 +176,12 @@ static void space(struct doctor *d)
         return;
     const unsigned percent = (unsigned)(fs.f_bavail * 100 / fs.f_blocks);
     const uint64_t free_mb = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
-    char *remedy = mem_printf("free disk space on %s, for example by deleting logs, unused images or old backups",
-                              d->c->installed ? d->c->host.name : "this machine");
+    SCOPED_TEXT char *remedy =
+        mem_printf("free disk space on %s, for example by deleting logs, unused images or old backups",
+                   d->c->installed ? d->c->host.name : "this machine");
     if (percent < 10)
         doctor_report(d, remedy, "only %llu MiB are free on the disk of %s (%u %%)", (unsigned long long)free_mb,
                       d->c->directory, percent);
-    mem_free(remedy);
 }
 
 static int by_size(const void *a, const void *b)
@@ -267,14 +264,13 @@ static bool lacks_quorum(struct doctor *d)
 
 static void certificates_and_tasks(struct doctor *d)
 {
-    struct json_doc *doc = json_doc_new();
+    SCOPED_DOC struct json_doc *doc = json_doc_new();
     struct json *report = report_make(d->c, doc);
     if (json_size(json_get(report, "failures")) > 0 && lacks_quorum(d))
         json_set(doc, report, "failures", json_new_object(doc));
 
     verdict_on_report(d->c->installed ? d->c->host.name : "this machine", report, time(NULL),
                       &(struct verdict){report_problem, d});
-    json_doc_free(doc);
 }
 
 /* For a running netproxy or ingress controller. */
@@ -300,8 +296,8 @@ static void process(struct doctor *d, const struct member *m, const char *name)
 {
     const enum process_state state = process_state(d->c, m, name, NULL);
     const unsigned restarts = restarts_of(d->c, m, name);
-    char *remedy = mem_printf("keelson logs %s shows its last log lines\non %s: keelson start %s", name,
-                              d->c->installed ? d->c->host.name : "this machine", m->name);
+    SCOPED_TEXT char *remedy = mem_printf("keelson logs %s shows its last log lines\non %s: keelson start %s", name,
+                                          d->c->installed ? d->c->host.name : "this machine", m->name);
     if (state == PROCESS_DIED)
         doctor_report(d, remedy, "%s of %s has exited unexpectedly", name, m->name);
     else if (state == PROCESS_STOPPED && d->c->installed)
@@ -311,7 +307,6 @@ static void process(struct doctor *d, const struct member *m, const char *name)
                     plural_s(restarts));
     if (state == PROCESS_RUNNING)
         proxy_readiness(d, m, name);
-    mem_free(remedy);
 }
 
 static void processes(struct doctor *d)
@@ -348,13 +343,12 @@ static void second_master(const struct members_state *s)
 
 static void no_master(struct doctor *d, const struct err *why)
 {
-    char *remedy = mem_printf("on a master: keelson doctor\n"
-                              "a node that has missed a CA rotation needs the next two steps too\n"
-                              "if the masters have been replaced or moved, on a master: keelson token\n"
-                              "if the masters have been replaced or moved, on %s: the printed command",
-                              d->c->host.name);
+    SCOPED_TEXT char *remedy = mem_printf("on a master: keelson doctor\n"
+                                          "a node that has missed a CA rotation needs the next two steps too\n"
+                                          "if the masters have been replaced or moved, on a master: keelson token\n"
+                                          "if the masters have been replaced or moved, on %s: the printed command",
+                                          d->c->host.name);
     doctor_report(d, remedy, "the API does not respond: %s", why->message);
-    mem_free(remedy);
 }
 
 /* A node asks only the API. */
@@ -389,7 +383,7 @@ static struct json *ask(struct doctor *d, struct json_doc *doc, const char *path
 
 static void pod_networks(struct doctor *d)
 {
-    struct json_doc *doc = json_doc_new();
+    SCOPED_DOC struct json_doc *doc = json_doc_new();
     struct json_iterator i = json_iterate(json_get(ask(d, doc, "/api/v1/nodes"), "items"));
     while (json_next(&i)) {
         const struct slice mode =
@@ -401,7 +395,6 @@ static void pod_networks(struct doctor *d)
                           "pods on this host and on %.*s cannot reach each other: the hosts differ in --pod-network",
                           SLICE_ARGS(json_string_at(i.value, "metadata.name")));
     }
-    json_doc_free(doc);
 }
 
 static void server_certificates(struct doctor *d)
@@ -413,7 +406,7 @@ static void server_certificates(struct doctor *d)
 /* Only the API server's own connection shows whether it trusts a kubelet. Kubelets are set up alike, so a few suffice. */
 static void kubelet_certificates(struct doctor *d)
 {
-    struct json_doc *doc = json_doc_new();
+    SCOPED_DOC struct json_doc *doc = json_doc_new();
     struct json_iterator i =
         json_iterate(cluster_has_master(d->c) ? json_get(ask(d, doc, "/api/v1/nodes"), "items") : NULL);
     for (unsigned asked = 0; asked < NAMED_MAX && json_next(&i);) {
@@ -422,16 +415,14 @@ static void kubelet_certificates(struct doctor *d)
             continue;
 
         struct err why;
-        char *path = kube_path("/api/v1/nodes/%.*s/proxy/healthz", SLICE_ARGS(name));
+        SCOPED_TEXT char *path = kube_path("/api/v1/nodes/%.*s/proxy/healthz", SLICE_ARGS(name));
         if (api_text(d->api, path, NULL, &why) >= 500 && strstr(why.message, "self-signed certificate") != NULL)
             doctor_report(d,
                           "set its serverTLSBootstrap and approve the request, or add --kubelet-insecure-tls to "
                           "arguments.apiserver",
                           "logs and exec fail on %.*s: its kubelet has a self-signed certificate", SLICE_ARGS(name));
-        mem_free(path);
         asked++;
     }
-    json_doc_free(doc);
 }
 
 #define DAMAGED_PATH "/debug/damaged-objects"
@@ -459,7 +450,7 @@ static void served_version(struct doctor *d)
 /* Replaces `path` with that of the next page, or empties it. False if the request failed. */
 static bool damaged_page(struct doctor *d, struct buf *path)
 {
-    struct json_doc *doc = json_doc_new();
+    SCOPED_DOC struct json_doc *doc = json_doc_new();
     const struct json *report = ask(d, doc, path->data), *keys = json_get(report, "keys");
     const int64_t more = json_int_at(report, "count", 0) - (int64_t)json_size(keys);
     struct json_iterator i = json_iterate(keys);
@@ -475,25 +466,23 @@ static bool damaged_page(struct doctor *d, struct buf *path)
     buf_reset(path);
     if (next.size > 0)
         buf_printf(path, DAMAGED_PATH "?continue=%.*s", SLICE_ARGS(next));
-    json_doc_free(doc);
     return responded;
 }
 
 static void damaged_objects(struct doctor *d)
 {
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     bool complete = true;
     buf_append_str(&path, DAMAGED_PATH);
     for (size_t page = 0; path.size > 0 && page < DAMAGED_PAGES_MAX; page++)
         complete = damaged_page(d, &path) || page == 0; /* a node may not ask */
     if (!complete || path.size > 0)
         (void)printf("not all stored objects were checked for corruption\n");
-    buf_release(&path);
 }
 
 static void pods(struct doctor *d)
 {
-    struct json_doc *doc = json_doc_new();
+    SCOPED_DOC struct json_doc *doc = json_doc_new();
     struct json_iterator i =
         json_iterate(json_get(ask(d, doc, "/api/v1/pods?limit=500&fieldSelector=status.phase%3DPending"), "items"));
     unsigned waiting = 0;
@@ -507,18 +496,16 @@ static void pods(struct doctor *d)
     }
     if (waiting > NAMED_MAX)
         (void)printf("and %u more pods\n", waiting - NAMED_MAX);
-    json_doc_free(doc);
 }
 
 /* A gap is no problem with a remedy: it stays until it expires. */
 static void archive(struct doctor *d)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (archive_describe(d->c, "    ", &text) > 0)
         buf_append_str(&text, "    keelson logs keeper names the cause of a gap, and another master may not have it\n");
     if (text.size > 0)
         (void)printf("note: %s", text.data);
-    buf_release(&text);
 }
 
 static const struct {

@@ -11,19 +11,17 @@
 static void report_unfinished(void *arg, const char *arguments)
 {
     struct doctor *d = arg;
-    char *remedy = mem_printf("on %s: keelson %s", d->c->host.name, arguments);
+    SCOPED_TEXT char *remedy = mem_printf("on %s: keelson %s", d->c->host.name, arguments);
     doctor_report(d, remedy, "keelson %.*s is still running on this host, or has not finished",
                   (int)strcspn(arguments, " "), arguments);
-    mem_free(remedy);
 }
 
 static bool unfinished(struct doctor *d, const char *command)
 {
-    struct buf arguments = {0};
+    SCOPED(buf_release) struct buf arguments = {0};
     const bool is = unfinished_is(d->c, command) && unfinished_read(d->c, &arguments);
     if (is)
         report_unfinished(d, arguments.data);
-    buf_release(&arguments);
     return is;
 }
 
@@ -68,11 +66,10 @@ static bool lost_address(struct doctor *d)
     if (install_has_address(d->c->members[0].address))
         return false;
     suggest_address(d->c, address);
-    char *remedy = mem_printf("give the host that address again, or move it to its new one:\n"
-                              "on %s: keelson join --address %s",
-                              d->c->host.name, address);
+    SCOPED_TEXT char *remedy = mem_printf("give the host that address again, or move it to its new one:\n"
+                                          "on %s: keelson join --address %s",
+                                          d->c->host.name, address);
     doctor_report(d, remedy, "this host no longer has its address %s", d->c->members[0].address);
-    mem_free(remedy);
     return true;
 }
 
@@ -101,7 +98,7 @@ static void judge_pod_range(struct doctor *d, const struct json *nodes)
     const bool shared = slice_equal(given, range);
     if (given.size == 0 || (shared && (holder == NULL || !yields_to(own, holder))))
         return;
-    struct buf remedy = {0};
+    SCOPED(buf_release) struct buf remedy = {0};
     if (shared)
         buf_printf(&remedy, "on a master: kubectl delete node %s\n", c->host.name);
     buf_printf(&remedy, "on %s: keelson join\nthis restarts the node's pods with new addresses", c->host.name);
@@ -111,19 +108,17 @@ static void judge_pod_range(struct doctor *d, const struct json *nodes)
     else
         doctor_report(d, remedy.data, "this node uses the pod range %.*s, but its Node has %.*s", SLICE_ARGS(range),
                       SLICE_ARGS(given));
-    buf_release(&remedy);
 }
 
 static bool pod_range(struct doctor *d)
 {
     const unsigned before = d->found;
-    struct json_doc *doc = json_doc_new();
+    SCOPED_DOC struct json_doc *doc = json_doc_new();
     struct json *list;
     struct err why;
     if (d->c->host.pod_cidr[0] != '\0' && d->api != NULL &&
         api_request(d->api, "GET", "/api/v1/nodes", NULL, doc, &list, &why) == 200)
         judge_pod_range(d, json_get(list, "items"));
-    json_doc_free(doc);
     return d->found > before;
 }
 

@@ -32,13 +32,11 @@ struct firewall {
 /* Returns the MTU of the device that `ip addr show KEY VALUE` finds, or 0. */
 static unsigned long mtu_of(const char *key, const char *value)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const char *at = host_output(&text, NULL, "ip", "addr", "show", key, value, NULL) == 0 && text.size > 0
                          ? strstr(text.data, " mtu ")
                          : NULL;
-    const unsigned long mtu = at == NULL ? 0 : strtoul(at + strlen(" mtu "), NULL, 10);
-    buf_release(&text);
-    return mtu;
+    return at == NULL ? 0 : strtoul(at + strlen(" mtu "), NULL, 10);
 }
 
 static void put_remedy(const struct firewall *f, const char *protocol, unsigned port, struct buf *out)
@@ -69,7 +67,7 @@ static void check_ports(struct doctor *d, const struct firewall *f, bool alone, 
                 {c->nodes > 0, alone, "tcp", 10250, "logs and exec"},
                 {if_nametoindex("keelson-vxlan") != 0, false, "udp", 8472, "VXLAN"},
                 {if_nametoindex("keelson-wg") != 0, false, "udp", 51820, "WireGuard"}};
-    struct buf ports = {0}, remedy = {0};
+    SCOPED(buf_release) struct buf ports = {0}, remedy = {0};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         if (!rows[i].needed || rows[i].later != later ||
             !firewall_blocks_port(f->listing, f->pods, rows[i].protocol, rows[i].port, false))
@@ -83,8 +81,6 @@ static void check_ports(struct doctor *d, const struct firewall *f, bool alone, 
         doctor_note(remedy.data, "%s blocks %s, which another master will need", f->name, ports.data);
     else if (ports.size > 0)
         doctor_report(d, remedy.data, "%s blocks %s from other hosts", f->name, ports.data);
-    buf_release(&ports);
-    buf_release(&remedy);
 }
 
 static void check_pods(struct doctor *d, const struct firewall *f)
@@ -96,7 +92,7 @@ static void check_pods(struct doctor *d, const struct firewall *f)
                         mtu_of("to", plan_service_address(d->c, SERVICE_DNS, dns)) > 0; /* otherwise it is disabled */
     const bool no_api = cluster_has_master(d->c) && firewall_blocks_port(f->listing, f->pods, "tcp", 6443, true);
     const bool no_forwarding = firewall_blocks_forwarding(f->listing, f->pods);
-    struct buf remedy = {0};
+    SCOPED(buf_release) struct buf remedy = {0};
     if (f->kind == FIREWALL_FIREWALLD)
         buf_printf(&remedy,
                    "firewall-cmd --permanent --zone=trusted --add-source=%s --add-source=%s --add-source=HOSTS; "
@@ -125,7 +121,6 @@ static void check_pods(struct doctor *d, const struct firewall *f)
     if (no_api)
         doctor_report(d, remedy.data, "%s blocks 6443/tcp from this host's pods: they cannot reach its API server",
                       f->name);
-    buf_release(&remedy);
 }
 
 static void check(struct doctor *d, const struct firewall *f, bool alone)
@@ -139,7 +134,7 @@ static void check(struct doctor *d, const struct firewall *f, bool alone)
 /* Listing a legacy table would create it. */
 static void check_iptables(struct doctor *d, struct firewall f, bool legacy, bool alone)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     char program[32], save[40];
     (void)snprintf(program, sizeof program, "%s-%s", d->c->ipv6 ? "ip6tables" : "iptables", legacy ? "legacy" : "nft");
     (void)snprintf(save, sizeof save, "%s-save", program);
@@ -152,7 +147,6 @@ static void check_iptables(struct doctor *d, struct firewall f, bool legacy, boo
         f.listing = buf_slice(&text);
         check(d, &f, alone);
     }
-    buf_release(&text);
 }
 
 static void note_unread(const char *what)
@@ -166,11 +160,11 @@ static void note_unread(const char *what)
 static void check_table(struct doctor *d, struct firewall f, struct slice line, bool alone)
 {
     struct slice table = line;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     (void)slice_cut(&table, ' ');
     const struct slice family = slice_cut(&table, ' ');
-    char *its_family = mem_slice_dup(family), *its_name = mem_slice_dup(table),
-         *name = mem_printf("the nftables %.*s", SLICE_ARGS(line));
+    SCOPED_TEXT char *its_family = mem_slice_dup(family), *its_name = mem_slice_dup(table),
+                     *name = mem_printf("the nftables %.*s", SLICE_ARGS(line));
     if ((slice_is(family, "inet") || slice_is(family, d->c->ipv6 ? "ip6" : "ip")) &&
         !slice_has_prefix(table, SLICE("kube-")) &&
         host_output(&text, NULL, "nft", "-t", "list", "table", its_family, its_name, NULL) != 0)
@@ -182,21 +176,16 @@ static void check_table(struct doctor *d, struct firewall f, struct slice line, 
         f.listing = buf_slice(&text);
         check(d, &f, alone);
     }
-    mem_free(its_family);
-    mem_free(its_name);
-    mem_free(name);
-    buf_release(&text);
 }
 
 static void check_saved_ruleset(struct doctor *d)
 {
-    struct buf text = {};
+    SCOPED(buf_release) struct buf text = {};
     if (text_file_read(SAVED_RULESET, &text, NULL) == 0 && firewall_has_former_rules(buf_slice(&text)))
         doctor_report(d, "delete the chains CNI-* and KEELSON-* from that file, and the jumps to them",
                       "%s has iptables rules that nft does not restore: the host may boot without its firewall, or "
                       "with tables that iptables cannot read",
                       SAVED_RULESET);
-    buf_release(&text);
 }
 
 void doctor_firewalls(struct doctor *d)
@@ -250,14 +239,13 @@ void doctor_ranges(struct doctor *d)
 
 static bool lacks_dns_endpoints(struct doctor *d)
 {
-    struct json_doc *doc = json_doc_new();
+    SCOPED_DOC struct json_doc *doc = json_doc_new();
     struct json *list;
     struct err why;
     bool lacks = api_request(d->api, "GET", DNS_SLICES, NULL, doc, &list, &why) == 200;
     for (struct json_iterator s = json_iterate(json_get(list, "items")); json_next(&s);)
         for (struct json_iterator e = json_iterate(json_get(s.value, "endpoints")); json_next(&e);)
             lacks = lacks && !json_bool_at(e.value, "conditions.ready", true);
-    json_doc_free(doc);
     return lacks;
 }
 

@@ -28,11 +28,10 @@ void duplicates_collect(struct api *a, struct health_probe *f)
 
         struct json *changes;
         const char *name = json_string_at(i.value, "metadata.name").data;
-        char *path = kube_path("/keelson.io/v1/changes/api/v1/nodes/%s?limit=10", name);
+        SCOPED_TEXT char *path = kube_path("/keelson.io/v1/changes/api/v1/nodes/%s?limit=10", name);
         status = api_request(a, "GET", path, NULL, f->d, &changes, &(struct err){0}); /* other checks report the API */
         if (status == 200)
             json_set(f->d, f->node_changes, name, changes);
-        mem_free(path);
     }
 }
 

@@ -16,12 +16,11 @@
 static void ask(struct api *a, struct json_doc *d, struct json *facts)
 {
     struct json *report = NULL;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct err why;
     const int status = api_text(a, "/healthz/kms-providers", &text, &why);
     json_set_bool(d, facts, "kmsFails",
                   status == 500 && text.size > 0 && strstr(text.data, "[-]kms-providers") != NULL);
-    buf_release(&text);
 
     if (status > 0 && api_request(a, "GET", "/debug/damaged-objects", NULL, d, &report, &why) == 200 && report != NULL)
         json_set(d, facts, "report", report);
@@ -35,12 +34,11 @@ void encryption_collect(const struct cluster *c, struct health_probe *f)
     f->encryption = json_new_object(f->d);
 
     for (size_t i = 0; i < count; i++) {
-        struct api *a =
+        SCOPED_API struct api *a =
             api_open(&(struct api_options){.address = servers[i].address, .tls = tls, .timeout_ms = REQUEST_MS});
         struct json *facts = json_new_object(f->d);
         ask(a, f->d, facts);
         json_set_slice(f->d, f->encryption, slice_str(servers[i].master), facts);
-        api_close(a);
     }
     tls_unref(tls);
 }

@@ -27,7 +27,8 @@
 /* Each member reports only its own alarms, through etcd's API. A member that refuses the request has none here. */
 static struct member_alarms alarms_of(const struct member_state *m, struct tls *tls, struct json_doc *d)
 {
-    struct api *a = api_open(&(struct api_options){.address = m->address, .tls = tls, .timeout_ms = REQUEST_MS});
+    SCOPED_API struct api *a =
+        api_open(&(struct api_options){.address = m->address, .tls = tls, .timeout_ms = REQUEST_MS});
     struct member_alarms found = {0};
     struct json *response = NULL;
     struct err why;
@@ -37,7 +38,6 @@ static struct member_alarms alarms_of(const struct member_state *m, struct tls *
         found.no_space |= slice_is(json_string_at(i.value, "alarm"), "NOSPACE");
         found.corrupt |= slice_is(json_string_at(i.value, "alarm"), "CORRUPT");
     }
-    api_close(a);
     return found;
 }
 

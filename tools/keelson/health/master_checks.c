@@ -114,7 +114,7 @@ static void ask_processes(struct api *a, struct master_check *ret)
 /* Returns false, and the first check that fails. Other facts show a store or a KMS plugin that fails. */
 static bool seems_ready(struct api *a, struct err *ret)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const int status = api_text(a, "/readyz?exclude=kms-providers", &text, &(struct err){0});
     const bool is_own_fault = status == 500 && text.size > 0 && strstr(text.data, "[-]etcd ") == NULL;
     const char *failed = is_own_fault ? strstr(text.data, "[-]") : NULL;
@@ -122,7 +122,6 @@ static bool seems_ready(struct api *a, struct err *ret)
     *ret = (struct err){0};
     if (failed != NULL)
         (void)err_set(ret, ERR_UNAVAILABLE, "%.*s", (int)strcspn(failed + 3, "\n"), failed + 3);
-    buf_release(&text);
     return ret->code == 0;
 }
 

@@ -91,9 +91,9 @@ static void keep_event(struct health_probe *f, const struct json *event)
 static void list(struct api *a, const char *first, struct health_probe *f,
                  void (*keep)(struct health_probe *f, const struct json *item))
 {
-    char *path = mem_strdup(first);
+    SCOPED_TEXT char *path = mem_strdup(first);
     for (unsigned pages = 0; path != NULL && pages < PAGES_MAX; pages++) {
-        struct json_doc *d = json_doc_new();
+        SCOPED_DOC struct json_doc *d = json_doc_new();
         struct json *page = NULL;
         struct err why;
         if (api_request(a, "GET", path, NULL, d, &page, &why) != 200)
@@ -104,17 +104,15 @@ static void list(struct api *a, const char *first, struct health_probe *f,
         const struct slice next = json_string_at(page, "metadata.continue");
         mem_free(path);
         path = next.size == 0 ? NULL : mem_printf("%s&continue=%.*s", first, SLICE_ARGS(next));
-        json_doc_free(d);
     }
 
     if (path != NULL)
         (void)err_set(&f->pods, ERR_TOO_LARGE, "too many pods are pending");
-    mem_free(path);
 }
 
 static void find_account(struct api *a, const struct json *pod, struct health_probe *f)
 {
-    char *path = account_path(pod);
+    SCOPED_TEXT char *path = account_path(pod);
     struct err why;
     if (json_get(f->accounts, path) == NULL && json_size(f->accounts) < ACCOUNTS_MAX && f->pods.code == 0) {
         const int status = api_text(a, path, NULL, &why);
@@ -122,7 +120,6 @@ static void find_account(struct api *a, const struct json *pod, struct health_pr
         if (status != 200 && status != 404)
             f->pods = why;
     }
-    mem_free(path);
 }
 
 void pod_starts_collect(struct api *a, struct health_probe *f)
@@ -164,30 +161,28 @@ static struct slice cause_of(const struct health_probe *f, const struct json *po
     if (node_has_kubelet(node) || !waits_only_for_node(pod)) /* a kubelet may report the sandbox only after the pull */
         return SLICE("");
 
-    char *path = account_path(pod);
+    SCOPED_TEXT char *path = account_path(pod);
     const bool has_account = json_bool(json_get(f->accounts, path), false);
-    mem_free(path);
     return slice_str(has_account ? "it has no sandbox" : "");
 }
 
 static void report_node(const struct json *pod, struct slice cause, const struct verdict *v)
 {
     const struct slice node = json_string_at(pod, "spec.nodeName");
-    char *problem = mem_printf("the node %.*s is Ready, but has not started the pod %.*s/%.*s for over a minute: %.*s",
-                               SLICE_ARGS(node), SLICE_ARGS(json_string_at(pod, "metadata.namespace")),
-                               SLICE_ARGS(json_string_at(pod, "metadata.name")), SLICE_ARGS(cause));
-    char *remedy = mem_printf("kubectl describe pod and keelson logs nodeagent show more\n"
-                              "kubectl cordon %.*s keeps new pods away",
-                              SLICE_ARGS(node));
+    SCOPED_TEXT char *problem =
+        mem_printf("the node %.*s is Ready, but has not started the pod %.*s/%.*s for over a minute: %.*s",
+                   SLICE_ARGS(node), SLICE_ARGS(json_string_at(pod, "metadata.namespace")),
+                   SLICE_ARGS(json_string_at(pod, "metadata.name")), SLICE_ARGS(cause));
+    SCOPED_TEXT char *remedy = mem_printf("kubectl describe pod and keelson logs nodeagent show more\n"
+                                          "kubectl cordon %.*s keeps new pods away",
+                                          SLICE_ARGS(node));
 
     v->report(v->arg, remedy, problem);
-    mem_free(problem);
-    mem_free(remedy);
 }
 
 void pod_starts_judge(const struct health_probe *f, const struct verdict *v)
 {
-    struct map ready = {0}, events = {0};
+    SCOPED(map_release) struct map ready = {0}, events = {0};
     unsigned count = 0;
     for (struct json_iterator i = json_iterate(f->nodes); json_next(&i);)
         if (node_is_ready(i.value) && !is_recent(f, condition_of(i.value, "Ready"), "lastTransitionTime"))
@@ -211,6 +206,4 @@ void pod_starts_judge(const struct health_probe *f, const struct verdict *v)
     if (count > NODES_NAMED_MAX)
         v->report(v->arg, "kubectl get pods -A -o wide lists their pods as Pending",
                   "more Ready nodes do not start their pods");
-    map_release(&ready);
-    map_release(&events);
 }

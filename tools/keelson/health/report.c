@@ -50,9 +50,8 @@ void report_task(const struct cluster *c, const char *task, const struct err *wh
 
 void report_late_task(const struct cluster *c, const char *task, const char *cause, int64_t since_s)
 {
-    char *text = cause == NULL ? NULL : mem_printf("%lld\n%s", (long long)since_s, cause);
+    SCOPED_TEXT char *text = cause == NULL ? NULL : mem_printf("%lld\n%s", (long long)since_s, cause);
     note(mem_printf(LATE_FILE, c->directory, task), text);
-    mem_free(text);
 }
 
 static void add_failure(const struct making *m, const char *task, struct slice text)
@@ -75,10 +74,9 @@ static void add_notes(const struct making *m, char *pattern,
     glob_t found;
     if (glob(pattern, 0, NULL, &found) == 0) {
         for (size_t i = 0; i < found.gl_pathc; i++) {
-            struct buf text = {0};
+            SCOPED(buf_release) struct buf text = {0};
             if (text_file_read(found.gl_pathv[i], &text, NULL) == 0)
                 add(m, found.gl_pathv[i] + strlen(pattern) - 1, buf_slice(&text));
-            buf_release(&text);
         }
         globfree(&found);
     }
@@ -130,10 +128,8 @@ struct json *report_manifests_state(const struct cluster *c, struct json_doc *d)
 bool report_disk_is_full(const struct cluster *c)
 {
     struct statvfs disk;
-    char *store = mem_printf("%s/data/%s/store", c->directory, c->host.witness ? "witness" : "master");
-    const bool is_full = statvfs(store, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < STORE_FREE_BYTES_MIN;
-    mem_free(store);
-    return is_full;
+    SCOPED_TEXT char *store = mem_printf("%s/data/%s/store", c->directory, c->host.witness ? "witness" : "master");
+    return statvfs(store, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < STORE_FREE_BYTES_MIN;
 }
 
 struct json *report_make(const struct cluster *c, struct json_doc *d)
@@ -154,10 +150,8 @@ struct json *report_make(const struct cluster *c, struct json_doc *d)
 
 static int publish(const struct cluster *c, struct slice report, struct err *reterr)
 {
-    struct api *a = cluster_admin(c, reterr);
-    const int rv = a == NULL ? ERR_TLS : api_ensure_key(a, REPORTS_NAME, c->members[0].store_id, report, reterr);
-    api_close(a);
-    return rv;
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
+    return a == NULL ? ERR_TLS : api_ensure_key(a, REPORTS_NAME, c->members[0].store_id, report, reterr);
 }
 
 static int publish_node(const struct cluster *c, struct slice report, struct err *reterr)
@@ -165,9 +159,8 @@ static int publish_node(const struct cluster *c, struct slice report, struct err
     struct api *a = cluster_api(c, "node", NULL, 0, reterr);
     if (a == NULL)
         return ERR_TLS;
-    char *path = kube_path("/api/v1/nodes/%s", c->host.name);
+    SCOPED_TEXT char *path = kube_path("/api/v1/nodes/%s", c->host.name);
     const int status = api_patch_key(a, path, "metadata.annotations", REPORT_ANNOTATION, report, reterr);
-    mem_free(path);
     api_close(a);
     return status == 200 ? 0 : TASK_PENDING; /* the Node is not Ready then, which other checks report */
 }
@@ -184,21 +177,19 @@ static struct json *node_report_make(const struct cluster *c, struct json_doc *d
 
 static bool is_published(const char *path, struct slice text)
 {
-    struct buf before = {0};
+    SCOPED(buf_release) struct buf before = {0};
     struct stat file;
-    const bool is = stat(path, &file) == 0 && time_is_recent(file.st_mtime, time(NULL), REPEAT_S) &&
-                    text_file_read(path, &before, NULL) == 0 && slice_equal(buf_slice(&before), text);
-    buf_release(&before);
-    return is;
+    return stat(path, &file) == 0 && time_is_recent(file.st_mtime, time(NULL), REPEAT_S) &&
+           text_file_read(path, &before, NULL) == 0 && slice_equal(buf_slice(&before), text);
 }
 
 int64_t report_due_s(const struct cluster *c) { return c->host.witness ? 0 : time(NULL) + LOOK_S; }
 
 int report_run(const struct cluster *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct buf text = {0};
-    char *path = mem_printf(PUBLISHED_FILE, c->directory);
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *path = mem_printf(PUBLISHED_FILE, c->directory);
     int rv = 0;
     const struct json *report = cluster_has_master(c) ? report_make(c, d) : node_report_make(c, d);
     json_print(report, &text);
@@ -212,8 +203,5 @@ int report_run(const struct cluster *c, struct err *reterr)
     }
     if (rv == 0 && json_bool_at(report, "slowLink", false)) /* no file changes when that ends */
         rv = TASK_PENDING;
-    mem_free(path);
-    buf_release(&text);
-    json_doc_free(d);
     return rv >= 0 ? rv : err_wrap(reterr, rv, "publish this host's report");
 }

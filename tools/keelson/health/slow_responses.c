@@ -51,10 +51,8 @@ static char *slow_link_path(const struct cluster *c)
 bool slow_responses_here(const struct cluster *c)
 {
     struct stat file;
-    char *path = slow_link_path(c);
-    const bool is_slow = stat(path, &file) == 0 && time_is_recent(file.st_mtime, time(NULL), RECENT_S);
-    mem_free(path);
-    return is_slow;
+    SCOPED_TEXT char *path = slow_link_path(c);
+    return stat(path, &file) == 0 && time_is_recent(file.st_mtime, time(NULL), RECENT_S);
 }
 
 /* `master` is NULL if it is not known. */
@@ -71,15 +69,13 @@ static void add_link(const struct health_probe *f, struct slice host, const char
 static const char *slow_master(const struct cluster *c, const struct health_probe *f)
 {
     struct api_server servers[STORE_MEMBERS_MAX];
-    struct buf address = {0};
-    char *path = slow_link_path(c);
+    SCOPED(buf_release) struct buf address = {0};
+    SCOPED_TEXT char *path = slow_link_path(c);
     const size_t count = text_file_read(path, &address, NULL) == 0 ? health_probe_api_servers(c, f, servers) : 0;
     const char *name = address.size == 0 ? NULL : json_string(json_new_string(f->d, buf_slice(&address))).data;
     for (size_t i = 0; i < count; i++)
         name = slice_is(buf_slice(&address), servers[i].address) ? servers[i].master : name;
 
-    buf_release(&address);
-    mem_free(path);
     return name;
 }
 
@@ -144,7 +140,7 @@ static void ask_api_servers(const struct cluster *c, const struct health_probe *
     struct api_server servers[STORE_MEMBERS_MAX];
     const size_t count = tls == NULL ? 0 : health_probe_api_servers(c, f, servers);
     for (size_t i = 0; i < count; i++) {
-        struct api *a =
+        SCOPED_API struct api *a =
             api_open(&(struct api_options){.address = servers[i].address, .tls = tls, .timeout_ms = REQUEST_MS});
         struct err why;
         const int status = api_text(a, "/metrics", metrics, &why);
@@ -153,7 +149,6 @@ static void ask_api_servers(const struct cluster *c, const struct health_probe *
         else if (!c->installed && status == ERR_TIMEOUT &&
                  process_state(c, &c->members[i], "apiserver", NULL) == PROCESS_RUNNING)
             add_silent(f, "API server", &c->members[i], list);
-        api_close(a);
     }
     tls_unref(tls);
 }
@@ -179,20 +174,18 @@ static char *describe_failed(struct slice labels)
 static void add_webhooks(const struct health_probe *f, struct slice metrics, struct slice metric,
                          char *(*describe)(struct slice labels), struct json *list)
 {
-    struct map named = {0};
+    SCOPED(map_release) struct map named = {0};
     for (struct slice labels; next_recent(&metrics, metric, &labels);)
         if (map_put(&named, labels, list) == NULL)
             add(f, describe(labels), list);
-    map_release(&named);
 }
 
 static void add_api_servers(const struct cluster *c, const struct health_probe *f, struct json *list)
 {
-    struct buf metrics = {0};
+    SCOPED(buf_release) struct buf metrics = {0};
     ask_api_servers(c, f, &metrics, list);
     add_webhooks(f, buf_slice(&metrics), SLICE(SLOW_WEBHOOK_METRIC), describe_slow, list);
     add_webhooks(f, buf_slice(&metrics), SLICE(FAILED_WEBHOOK_METRIC), describe_failed, list);
-    buf_release(&metrics);
 }
 
 /* --- all --- */

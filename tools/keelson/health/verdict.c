@@ -71,22 +71,20 @@ static const struct member_state *best_survivor(const struct members_state *s)
 
 static char *remedy_by_starts(const struct health_probe *f)
 {
-    struct buf remedy = {0};
+    SCOPED(buf_release) struct buf remedy = {0};
     for (const struct member_state *m = f->masters.list; m < f->masters.list + f->masters.count; m++)
         if (!m->responds)
             buf_printf(&remedy, "on %s: keelson start %s\n", f->host, m->name);
     buf_append_str(&remedy, REMEDY_HEAL);
 
-    char *text = mem_strdup(remedy.data);
-    buf_release(&remedy);
-    return text;
+    return mem_strdup(remedy.data);
 }
 
 static char *remedy_by_recovery(const struct members_state *s)
 {
     static const char lost[] = "if a quorum cannot return";
     const struct member_state *best = best_survivor(s);
-    struct buf remedy = {0};
+    SCOPED(buf_release) struct buf remedy = {0};
     for (const struct member_state *m = s->list; m < s->list + s->count; m++)
         if (!m->responds)
             buf_printf(&remedy, "once it is up, on %s: keelson doctor\n", m->name);
@@ -99,9 +97,7 @@ static char *remedy_by_recovery(const struct members_state *s)
     else
         buf_printf(&remedy, "%s, restore a backup with keelson snapshot restore DIRECTORY --key KEY --take-over", lost);
 
-    char *text = mem_strdup(remedy.data);
-    buf_release(&remedy);
-    return text;
+    return mem_strdup(remedy.data);
 }
 
 static void lost_quorum(const struct health_probe *f, struct votes n, const struct verdict *v)
@@ -402,9 +398,8 @@ void verdict_on_late_tasks(const char *host, const struct json *host_report, int
         (void)json_int(i.value, &since_s); /* otherwise the age is 0 */
         since_s = MIN(MAX(since_s, (int64_t)0), now_s);
         const struct slice cause = json_string(json_get_slice(json_get(host_report, "failures"), i.key));
-        char *age = mem_printf(", whose oldest unfinished work is %" PRId64 " s old", now_s - since_s);
+        SCOPED_TEXT char *age = mem_printf(", whose oldest unfinished work is %" PRId64 " s old", now_s - since_s);
         judge_task(host, i.key, cause, age, v);
-        mem_free(age);
     }
 }
 

@@ -58,9 +58,8 @@ static int try_take(struct api *a, const struct cluster *c, struct claim *x, str
                        "given up, wait %d minutes, or run kubectl -n kube-node-lease delete lease %s",
                        c->host.name, x->address, CLAIM_S / 60, c->host.name);
 
-    char *text = mem_printf("%s %lld", c->members[0].address, (long long)now_s);
+    SCOPED_TEXT char *text = mem_printf("%s %lld", c->members[0].address, (long long)now_s);
     const int status = claim_write(a, c, x, json_new_str(x->d, text), reterr);
-    mem_free(text);
     if (status >= 300)
         (void)err_wrap(reterr, reterr->code, "claim the name %s", c->host.name); /* the status decides on a retry */
     return status;
@@ -82,7 +81,7 @@ static int update(struct api *a, const struct cluster *c,
                   int (*attempt)(struct api *, const struct cluster *, struct claim *, struct err *),
                   struct err *reterr)
 {
-    char *path = kube_path(NODE_LEASES "/%s", c->host.name);
+    SCOPED_TEXT char *path = kube_path(NODE_LEASES "/%s", c->host.name);
     struct claim x = {.d = json_doc_new(), .path = path};
     int status = 409;
     for (int i = 0; (status == 404 || status == 409) && i < CONFLICTS_MAX; i++) {
@@ -92,7 +91,6 @@ static int update(struct api *a, const struct cluster *c,
     }
 
     json_doc_free(x.d);
-    mem_free(path);
     return api_result(status, reterr);
 }
 

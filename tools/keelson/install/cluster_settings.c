@@ -16,7 +16,7 @@
 static int decrypt(const struct cluster *c, struct slice sealed, struct json_doc *d, struct json **ret,
                    struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     uint8_t key[SEALED_KEY_SIZE];
     int rv = backup_key_bytes(c, key, reterr);
     if (rv == 0 && !rotation_decrypt(slice_of(key, sizeof key), sealed, &text))
@@ -27,7 +27,6 @@ static int decrypt(const struct cluster *c, struct slice sealed, struct json_doc
                      c->directory);
     if (rv == 0)
         rv = json_parse(d, buf_slice(&text), ret, reterr);
-    buf_release(&text);
     return rv;
 }
 
@@ -46,9 +45,9 @@ int cluster_settings_fetch(struct api *a, const struct cluster *c, struct json_d
 
 int cluster_settings_publish(struct api *a, const struct cluster *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = json_new_object(d);
-    struct buf text = {0}, sealed = {0};
+    SCOPED(buf_release) struct buf text = {0}, sealed = {0};
     uint8_t key[SEALED_KEY_SIZE];
     shared_settings_print(c, d, all);
     json_print(all, &text);
@@ -57,24 +56,19 @@ int cluster_settings_publish(struct api *a, const struct cluster *c, struct err 
         rv = rotation_encrypt(slice_of(key, sizeof key), buf_slice(&text), &sealed, reterr);
     if (rv == 0)
         rv = api_ensure_key(a, CLUSTER_SETTINGS_NAME, "settings", buf_slice(&sealed), reterr);
-    buf_release(&text);
-    buf_release(&sealed);
-    json_doc_free(d);
     return rv;
 }
 
 int cluster_settings_confirm(struct api *a, const struct cluster *c, unsigned generation, const struct err *failure,
                              struct err *reterr)
 {
-    char *key = mem_printf("master.%s", c->members[0].store_id);
-    char *value = mem_printf("%u%s%s", generation, failure == NULL ? "" : " ", failure == NULL ? "" : failure->message);
+    SCOPED_TEXT char *key = mem_printf("master.%s", c->members[0].store_id);
+    SCOPED_TEXT char *value =
+        mem_printf("%u%s%s", generation, failure == NULL ? "" : " ", failure == NULL ? "" : failure->message);
     struct slice text = slice_str(value);
     while (!json_utf8(text)) /* the message may be cut within a character */
         text.size--;
-    const int rv = api_ensure_key(a, CLUSTER_SETTINGS_NAME, key, text, reterr);
-    mem_free(key);
-    mem_free(value);
-    return rv;
+    return api_ensure_key(a, CLUSTER_SETTINGS_NAME, key, text, reterr);
 }
 
 enum cluster_settings_progress cluster_settings_progress_of(const struct cluster_settings *s, const char *store_id,
@@ -112,7 +106,7 @@ static bool is_for_nodes(const struct setting *s)
 
 int cluster_settings_network_publish(struct api *a, const struct cluster *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *map = json_new_object(d), *data = json_ensure_object(d, map, "data");
     json_set_str(d, json_ensure_object(d, map, "metadata"), "name", CLUSTER_NETWORK_NAME);
     for (const struct setting *s = settings; s->key != NULL; s++)
@@ -120,9 +114,7 @@ int cluster_settings_network_publish(struct api *a, const struct cluster *c, str
             json_set(d, data, s->key, setting_to_json(s, c, d));
     json_set_str(d, data, "dualStack", c->dual_stack ? "true" : "false");
     json_set_str(d, data, "defaultAppArmor", c->no_default_apparmor ? CHOSEN_OFF : "true");
-    const int rv = api_ensure(a, PUBLIC_MAPS, map, reterr);
-    json_doc_free(d);
-    return rv;
+    return api_ensure(a, PUBLIC_MAPS, map, reterr);
 }
 
 int cluster_settings_network_learn(struct api *a, struct cluster *c, struct err *reterr)

@@ -160,8 +160,8 @@ static void warn_of_flag(const struct setting *s, const char *argument)
 
 static int check_arguments(const struct config *g, const struct setting *s, const struct cluster *c, struct err *reterr)
 {
-    char *program = mem_printf("%s/%s", c->programs, s->restarts);
-    struct buf item = {0};
+    SCOPED_TEXT char *program = mem_printf("%s/%s", c->programs, s->restarts);
+    SCOPED(buf_release) struct buf item = {0};
     int count = 0, index = 0;
     for (struct slice rest = slice_str(setting_field(s, c)); count >= 0 && list_next(&rest, &item);) {
         index += count;
@@ -170,8 +170,6 @@ static int check_arguments(const struct config *g, const struct setting *s, cons
             warn_of_flag(s, item.data);
     }
     char room[DECIMAL_TEXT_SIZE];
-    buf_release(&item);
-    mem_free(program);
     return count >= 0 ? 0 : config_blame(g, s, decimal_text(index, room).data, reterr);
 }
 
@@ -297,12 +295,11 @@ int configure_compare(const struct config *g, const struct cluster *c, struct er
 /* The token may be older than the last change. */
 static int take_published(struct api *a, struct cluster *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct cluster_settings published;
     int rv = cluster_settings_fetch(a, c, d, &published, reterr);
     if (rv == 0)
         rv = cluster_settings_take_newer(&published, c, reterr);
-    json_doc_free(d);
     return rv;
 }
 

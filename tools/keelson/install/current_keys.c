@@ -24,8 +24,8 @@ struct digests {
 /* 1.2.0 reports no digest. */
 static int compare_one(const struct cluster *c, const char *address, const struct digests *own, struct err *reterr)
 {
-    struct api *a = cluster_api(c, "admin", address, REQUEST_MS, reterr);
-    struct json_doc *d = json_doc_new();
+    SCOPED_API struct api *a = cluster_api(c, "admin", address, REQUEST_MS, reterr);
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *report = NULL;
     const int status = a == NULL ? ERR_TLS : api_request(a, "GET", "/debug/damaged-objects", NULL, d, &report, reterr);
     const struct slice theirs = json_string_at(report, ENCRYPTION_DIGEST_FIELD);
@@ -34,8 +34,6 @@ static int compare_one(const struct cluster *c, const char *address, const struc
     if (rv == 0 && theirs.size > 0 && !slice_is(theirs, own->file) && !slice_is(theirs, own->received))
         rv = err_set(reterr, ERR_CONFLICT, "the master at %s has other encryption keys than this host: " REMEDY,
                      address);
-    json_doc_free(d);
-    api_close(a);
     return rv;
 }
 
@@ -47,11 +45,10 @@ static int compare_all(const struct cluster *c, const struct digests *own, struc
     plan_api_address(&c->members[0], self, sizeof self);
 
     for (struct slice rest = slice_str(c->host.apiservers); rv != ERR_CONFLICT && rest.size > 0;) {
-        char *address = mem_slice_dup(slice_cut(&rest, ','));
+        SCOPED_TEXT char *address = mem_slice_dup(slice_cut(&rest, ','));
         if (strcmp(address, self) != 0)
             rv = compare_one(c, address, own, reterr);
         has_compared |= rv == 0;
-        mem_free(address);
     }
 
     if (rv == ERR_CONFLICT)

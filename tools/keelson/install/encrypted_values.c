@@ -50,7 +50,7 @@ static void on_done(struct store_call *call, int status, const struct err *why)
 
 static void read_pages(struct store_client *client, struct scan *s)
 {
-    struct buf from = {0};
+    SCOPED(buf_release) struct buf from = {0};
     buf_append_str(&s->next_key, "/registry/");
     do {
         buf_reset(&from);
@@ -61,7 +61,6 @@ static void read_pages(struct store_client *client, struct scan *s)
         uv_env_run(s->uv, NULL, NULL);
     } while (s->has_more && s->result.code == 0);
 
-    buf_release(&from);
     buf_release(&s->next_key);
 }
 

@@ -23,7 +23,7 @@
 /* Until a master's supervisor has published the permissions, every attempt would leave a pending request. */
 static int check_issuers(struct api *a, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *review = json_new_object(d), *response;
     struct json *attributes = json_ensure_object(d, review, "spec.resourceAttributes");
     json_set_str(d, attributes, "group", "certificates.k8s.io");
@@ -36,7 +36,6 @@ static int check_issuers(struct api *a, struct err *reterr)
     if (rv == 0 && !json_bool_at(response, "status.allowed", false))
         rv = err_set(reterr, ERR_UNAVAILABLE,
                      "netproxy, ingress and balance use the node's certificate until the masters allow their own");
-    json_doc_free(d);
     return rv;
 }
 
@@ -54,9 +53,8 @@ int identities_obtain(struct cluster *c, struct err *reterr)
 {
     int rv = 0;
     if (!cluster_has_master(c) && !c->own_identities) {
-        struct api *a = cluster_api(c, "node", NULL, 0, reterr);
+        SCOPED_API struct api *a = cluster_api(c, "node", NULL, 0, reterr);
         rv = a == NULL ? ERR_TLS : check_issuers(a, reterr);
-        api_close(a);
     }
     if (rv != 0)
         return rv;
@@ -70,13 +68,9 @@ int identities_obtain(struct cluster *c, struct err *reterr)
 
 static bool has_argument(int pid, const char *suffix)
 {
-    struct buf words = {0};
-    char *path = mem_printf("/proc/%d/cmdline", pid);
-    const bool has =
-        text_file_read(path, &words, NULL) == 0 && memmem(words.data, words.size, suffix, strlen(suffix) + 1);
-    buf_release(&words);
-    mem_free(path);
-    return has;
+    SCOPED(buf_release) struct buf words = {0};
+    SCOPED_TEXT char *path = mem_printf("/proc/%d/cmdline", pid);
+    return text_file_read(path, &words, NULL) == 0 && memmem(words.data, words.size, suffix, strlen(suffix) + 1);
 }
 
 static bool borrows(const struct cluster *c, const struct member *m, const char *process)
@@ -118,10 +112,9 @@ static int restart_one_borrower(const struct cluster *c, struct err *reterr)
 
 int64_t identities_due_s(const struct cluster *c)
 {
-    struct buf done = {0};
+    SCOPED(buf_release) struct buf done = {0};
     (void)state_read(c, DONE_FILE, &done); /* it may not exist */
     const int64_t now_s = time(NULL), done_s = done.size == 0 ? 0 : strtoll(done.data, NULL, 10);
-    buf_release(&done);
     if (c->nodes == 0 && !plan_routes_only(c))
         return 0;
     return time_is_recent(done_s, now_s, LABEL_AGAIN_S) ? 0 : now_s;
@@ -129,12 +122,11 @@ int64_t identities_due_s(const struct cluster *c)
 
 static int declare(const struct cluster *c, struct err *reterr)
 {
-    struct api *a = c->nodes == 0 ? NULL : cluster_api(c, "node", NULL, 0, reterr);
+    SCOPED_API struct api *a = c->nodes == 0 ? NULL : cluster_api(c, "node", NULL, 0, reterr);
     char room[DECIMAL_TEXT_SIZE];
     int rv = c->nodes == 0 ? 0 : a == NULL ? ERR_TLS : node_label_set(a, c->host.name, IDENTITIES_LABEL, true, reterr);
     if (rv == 0)
         rv = state_write(c, DONE_FILE, decimal_text(time(NULL), room), reterr);
-    api_close(a);
     return rv;
 }
 

@@ -79,12 +79,11 @@ static int add_definitions(struct api *a, struct json_doc *d, struct err *reterr
 
 int ingress_objects_publish(struct api *a, const struct cluster *c, bool served_nginx, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     int rv = c->gateway_api ? add_definitions(a, d, reterr) : 0;
     if (rv == 0 && c->ingress_nginx && !served_nginx)
         rv = nginx_refuse_global_guards(a, reterr);
     if (rv == 0 && (c->ingress_nginx || served_nginx))
         rv = set_nginx_class(a, c->ingress_nginx, d, reterr);
-    json_doc_free(d);
     return rv;
 }

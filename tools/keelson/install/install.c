@@ -347,9 +347,9 @@ int install_begin(const struct install_options *o, struct cluster *c, struct err
 
 int install_learn_masters(struct api *a, struct cluster *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *endpoints;
-    struct buf apis = {0}, stores = {0};
+    SCOPED(buf_release) struct buf apis = {0}, stores = {0};
     int status = api_request(a, "GET", MASTERS_PATH, NULL, d, &endpoints, reterr);
     struct json_iterator i = json_iterate(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses"));
     while (status == 200 && json_next(&i)) {
@@ -371,9 +371,6 @@ int install_learn_masters(struct api *a, struct cluster *c, struct err *reterr)
         (void)snprintf(c->host.apiservers, sizeof c->host.apiservers, "%s", apis.data);
         (void)snprintf(c->host.stores, sizeof c->host.stores, "%s", stores.data);
     }
-    buf_release(&apis);
-    buf_release(&stores);
-    json_doc_free(d);
     return rv;
 }
 
@@ -381,13 +378,14 @@ static bool has_pod_addresses(const struct json *node) { return json_string_at(n
 
 int install_claim_pods(struct api *a, struct cluster *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *node;
-    char *path = kube_path("/api/v1/nodes/%s", c->host.name);
-    char *body = mem_printf("{\"apiVersion\":\"v1\",\"kind\":\"Node\",\"metadata\":{\"name\":\"%s\",\"labels\":{"
-                            "\"kubernetes.io/hostname\":\"%s\",\"kubernetes.io/os\":\"linux\"},"
-                            "\"annotations\":{\"" HOST_POD_CIDRS_ANNOTATION "\":\"%s\"}}}",
-                            c->host.name, c->host.name, c->host.pod_cidr);
+    SCOPED_TEXT char *path = kube_path("/api/v1/nodes/%s", c->host.name);
+    SCOPED_TEXT char *body =
+        mem_printf("{\"apiVersion\":\"v1\",\"kind\":\"Node\",\"metadata\":{\"name\":\"%s\",\"labels\":{"
+                   "\"kubernetes.io/hostname\":\"%s\",\"kubernetes.io/os\":\"linux\"},"
+                   "\"annotations\":{\"" HOST_POD_CIDRS_ANNOTATION "\":\"%s\"}}}",
+                   c->host.name, c->host.name, c->host.pod_cidr);
     int rv = node_labels_create_node(a, c, body, reterr);
     if (rv == 0)
         rv = api_await(a, path, has_pod_addresses, POD_ADDRESSES_MS, d, &node, reterr);
@@ -398,9 +396,6 @@ int install_claim_pods(struct api *a, struct cluster *c, struct err *reterr)
                        second.size > 0 ? "," : "", (int)second.size, second.size > 0 ? second.data : "");
     } else
         rv = err_wrap(reterr, rv, "allocate a pod CIDR for %s", c->host.name);
-    mem_free(path);
-    mem_free(body);
-    json_doc_free(d);
     return rv;
 }
 
@@ -476,8 +471,8 @@ static int await_only_master(struct api *a, const struct cluster *c, struct json
 
 static int forget_masters(const struct cluster *c, struct err *reterr)
 {
-    struct api *a = cluster_admin(c, reterr);
-    struct json_doc *d = json_doc_new();
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *response;
     int rv = a == NULL ? ERR_TLS : 0;
     if (rv == 0) {
@@ -490,20 +485,17 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
         rv = obsolete_masters_remember(a, c, reterr);
     if (rv == 0)
         rv = await_only_master(a, c, d, reterr);
-    json_doc_free(d);
-    api_close(a);
     return rv;
 }
 
 int install_reset_balancer(const struct cluster *c, uint64_t epoch, struct err *reterr)
 {
-    char *masters = mem_printf("%s/apiservers", c->directory);
+    SCOPED_TEXT char *masters = mem_printf("%s/apiservers", c->directory);
     /* The load balancer reads both files only when it starts. */
     int rv = member_end(c, plan_find(c, "balance"), SIGTERM, false, reterr);
     if (rv == 0 && (epoch > epoch_load(masters) || epoch_corrects(epoch, epoch_load(masters))))
         rv = epoch_save(masters, epoch, reterr);
     (void)unlink(masters); /* a new host has none */
-    mem_free(masters);
     return rv;
 }
 
@@ -535,7 +527,7 @@ int install_await_vote(const struct cluster *c, struct err *reterr)
 /* A program that cannot start prints "NAME: reason". Under systemd, lines of systemd follow that. */
 int install_report_exit(const struct cluster *c, const struct member *m, const char *name, struct err *reterr)
 {
-    struct buf log = {0};
+    SCOPED(buf_release) struct buf log = {0};
     struct slice reason = SLICE("its log has the reason");
     log_tail(c, m, name, LOG_LINES, &log);
     for (struct slice rest = buf_slice(&log); rest.size > 0;) {
@@ -544,7 +536,6 @@ int install_report_exit(const struct cluster *c, const struct member *m, const c
             reason = slice_trim(line);
     }
     (void)err_set(reterr, ERR_INVALID, "%s exited: %.*s", name, (int)MIN(reason.size, (size_t)250), reason.data);
-    buf_release(&log);
     return ERR_INVALID;
 }
 
@@ -566,7 +557,7 @@ static int await_process(const struct cluster *c, const struct api_options *o, c
                          struct err *reterr)
 {
     const unsigned limit_ms = o->plain ? LISTENS_MS : SERVES_MS;
-    struct api *a = api_open(o);
+    SCOPED_API struct api *a = api_open(o);
     uint64_t exits_ms = monotonic_ms(); /* when check_exits is due; it runs systemctl for each unit */
     int rv = 0;
     for (const uint64_t end_ms = monotonic_ms() + limit_ms; rv == 0; sleep_ms(START_LOOK_MS)) {
@@ -581,7 +572,6 @@ static int await_process(const struct cluster *c, const struct api_options *o, c
         if (rv == 0 && monotonic_ms() >= end_ms)
             rv = err_wrap(reterr, ERR_TIMEOUT, "timed out after %u s", limit_ms / 1000);
     }
-    api_close(a);
     return o->plain && rv == ERR_TIMEOUT ? 0 : rv; /* its arguments may name another port */
 }
 
@@ -617,14 +607,12 @@ static int start_members(const struct cluster *c, struct err *reterr)
 static int await_node(const struct cluster *c, struct err *reterr)
 {
     char place[600];
-    char *path = kube_path("/api/v1/nodes/%s", c->host.name);
+    SCOPED_TEXT char *path = kube_path("/api/v1/nodes/%s", c->host.name);
     (void)printf("waiting for the node to %s\n",
                  strcmp(c->pod_network, "none") == 0 ? "start; it is Ready once it has a pod network" : "be Ready");
     (void)fflush(stdout);
-    struct api *a = cluster_api(c, cluster_has_master(c) ? "admin" : "node", "127.0.0.1:6443", 0, reterr);
+    SCOPED_API struct api *a = cluster_api(c, cluster_has_master(c) ? "admin" : "node", "127.0.0.1:6443", 0, reterr);
     const int rv = a == NULL ? ERR_TLS : api_await(a, path, node_has_started, READY_MS, NULL, NULL, reterr);
-    api_close(a);
-    mem_free(path);
     return rv == 0
                ? 0
                : err_wrap(reterr, rv, "this node did not become Ready (see %s)", log_location(c, place, sizeof place));

@@ -32,15 +32,13 @@ static const struct {
 /* Takes ownership of `text`. An existing ConfigMap stays as it is, because administrators edit both. */
 static int make_map(struct api *a, const char *name, const char *key, char *text, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *map = json_new_object(d);
-    struct buf body = {0};
+    SCOPED(buf_release) struct buf body = {0};
     json_set_str(d, json_ensure_object(d, map, "metadata"), "name", name);
     json_set_str(d, json_ensure_object(d, map, "data"), key, text);
     json_print(map, &body);
     const int rv = api_make(a, CONFIGMAPS, body.data, reterr);
-    buf_release(&body);
-    json_doc_free(d);
     mem_free(text);
     return rv;
 }
@@ -57,31 +55,28 @@ static char *with_networking(const struct cluster *c, struct slice configuration
 /* A ConfigMap from before 1.2.0, as in a backup, may have no ranges. They are appended unless the text was edited. */
 static int add_networking(struct api *a, const struct cluster *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *map, *response;
     int status = api_request(a, "GET", CONFIGMAPS "/kubeadm-config", NULL, d, &map, reterr);
     const struct slice old = json_string_at(map, "data.ClusterConfiguration");
     if (slice_has_suffix(old, SLICE(NO_PROXY)) && strstr(old.data, "networking") == NULL) {
-        char *text = with_networking(c, old);
+        SCOPED_TEXT char *text = with_networking(c, old);
         json_set_str(d, json_get(map, "data"), "ClusterConfiguration", text);
         status = api_request(a, "PUT", CONFIGMAPS "/kubeadm-config", map, d, &response, reterr);
-        mem_free(text);
     }
-    json_doc_free(d);
     return status == 409 ? 0 : api_result(status, reterr); /* another master has done it */
 }
 
 /* A cluster that began on kubeadm has its own. Its administrator may have deleted one, to approve nodes by hand. */
 static int ensure_permissions(struct api *a, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const int status = api_text(a, ROLE_OF_KUBEADM_INIT, NULL, reterr);
 
     int rv = status == 404 ? 0 : api_result(status, reterr);
     for (size_t i = 0; status == 404 && rv == 0 && i < ARRAY_LEN(permissions); i++)
         rv = api_ensure(a, permissions[i].path, object_of(d, permissions[i].object), reterr);
 
-    json_doc_free(d);
     return rv;
 }
 

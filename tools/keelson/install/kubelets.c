@@ -32,11 +32,10 @@ bool kubelet_is_here(void) { return access(KUBELET_KUBECONFIG, F_OK) == 0; }
 /* Neither case is refused: kubeadm join needs the API, and routes to the pods serve as well as a Node. */
 void kubelets_advise(struct api *a, const struct cluster *c)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list = NULL;
     (void)api_request(a, "GET", "/api/v1/nodes?limit=5000", NULL, d, &list, &(struct err){0}); /* it is only advice */
     const bool applies = !c->host.trial && kubelets_exist(json_get(list, "items"));
-    json_doc_free(d);
 
     if (applies && install_is_founder(c))
         (void)printf("note: do not run keelson join on a node with a kubelet. It returns once the server in "
@@ -49,16 +48,14 @@ void kubelets_advise(struct api *a, const struct cluster *c)
 
 static bool kubelet_uses(const struct member *master)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *config = NULL;
     char own[80] = "//";
     plan_api_address(master, own + 2, sizeof own - 2);
     (void)config_file_read(d, KUBELET_KUBECONFIG, &config, NULL); /* most masters have none */
 
-    const bool uses = slice_has_suffix(json_string_at(json_element(json_get(config, "clusters"), 0), "cluster.server"),
-                                       slice_str(own));
-    json_doc_free(d);
-    return uses;
+    return slice_has_suffix(json_string_at(json_element(json_get(config, "clusters"), 0), "cluster.server"),
+                            slice_str(own));
 }
 
 void kubelets_advise_on_leaving(const struct cluster *c)
@@ -94,10 +91,8 @@ int kubelets_check_address(const struct cluster *c, const char *former, struct e
 static int each_node(const struct cluster *c, int (*see)(void *arg, const struct json *node, struct err *why),
                      struct err *reterr)
 {
-    struct api *a = cluster_admin(c, reterr);
-    const int rv = a == NULL ? ERR_TLS : api_each(a, "/api/v1/nodes?limit=500", see, NULL, reterr);
-    api_close(a);
-    return rv;
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
+    return a == NULL ? ERR_TLS : api_each(a, "/api/v1/nodes?limit=500", see, NULL, reterr);
 }
 
 static int refuse_kubelet(UNUSED void *arg, const struct json *node, struct err *why)
@@ -138,9 +133,9 @@ void kubelets_warn_of_skew(const struct cluster *c)
 
 void kubelets_warn_of_expiry(const struct cluster *c)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *config = NULL;
-    struct buf pem = {0};
+    SCOPED(buf_release) struct buf pem = {0};
     int64_t until_s = 0;
     if (c->installed && cluster_has_master(c))
         (void)config_file_read(d, KUBEADM_ADMIN_KUBECONFIG, &config, NULL); /* most masters have none */
@@ -155,6 +150,4 @@ void kubelets_warn_of_expiry(const struct cluster *c)
                      "and restart what uses it, such as kube-vip\n",
                      until);
     }
-    buf_release(&pem);
-    json_doc_free(d);
 }

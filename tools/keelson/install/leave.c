@@ -24,11 +24,10 @@ struct leaving {
 
 static int save_last_backup(const struct cluster *c, struct err *reterr)
 {
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     const int rv = backup_save_here(c, "-last", &path, reterr);
     if (rv == 0)
         (void)printf("this is the last master, so a backup of the cluster is saved in %s\n", path.data);
-    buf_release(&path);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "save a backup of the last master");
 }
 

@@ -31,7 +31,7 @@ static struct slice running_elsewhere(const struct json *node)
 /* Returns 1 if the Lease is renewed while this waits. A Node stays Ready for a while after its host has died. */
 static int is_renewed(struct api *a, const char *name, struct json_doc *d, struct err *reterr)
 {
-    char *path = kube_path(NODE_LEASES "/%s", name);
+    SCOPED_TEXT char *path = kube_path(NODE_LEASES "/%s", name);
     const uint64_t end_ms = monotonic_ms() + RENEWAL_MS;
     struct slice first = {0};
     int rv = 0;
@@ -47,15 +47,14 @@ static int is_renewed(struct api *a, const char *name, struct json_doc *d, struc
         else
             rv = renewed.size > 0 && !slice_equal(renewed, first);
     }
-    mem_free(path);
     return rv;
 }
 
 int names_check_node(struct api *a, const struct cluster *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *node;
-    char *path = kube_path("/api/v1/nodes/%s", c->host.name);
+    SCOPED_TEXT char *path = kube_path("/api/v1/nodes/%s", c->host.name);
     const int status = api_request(a, "GET", path, NULL, d, &node, reterr);
     const struct slice address = status == 200 ? running_elsewhere(node) : (struct slice){0};
     int rv = status == 404 ? 0 : api_result(status, reterr);
@@ -70,8 +69,6 @@ int names_check_node(struct api *a, const struct cluster *c, struct err *reterr)
                      "a node named %s is running at %.*s: stop that host, or choose another name with --host. On a "
                      "clone of an installed host, run keelson down first",
                      c->host.name, SLICE_ARGS(address));
-    mem_free(path);
-    json_doc_free(d);
     return rv;
 }
 
@@ -93,16 +90,13 @@ int names_check_copy(const struct cluster *c, struct err *reterr)
     const struct member_state *m = membership_fetch_others(c, &s, NULL) == 0 ? membership_own(&s, &own) : NULL;
     if (m == NULL || !m->responds)
         return 0;
-    char *host = mem_slice_dup(membership_host(slice_str(m->address)));
-    const int rv =
-        install_has_address(host)
-            ? 0
-            : err_set(reterr, ERR_EXISTS,
-                      "this host is a clone of the master %s, which is running at %s: run keelson down here, "
-                      "and join under another name",
-                      m->name, host);
-    mem_free(host);
-    return rv;
+    SCOPED_TEXT char *host = mem_slice_dup(membership_host(slice_str(m->address)));
+    return install_has_address(host)
+               ? 0
+               : err_set(reterr, ERR_EXISTS,
+                         "this host is a clone of the master %s, which is running at %s: run keelson down here, "
+                         "and join under another name",
+                         m->name, host);
 }
 
 /* A witness reserves its names before it is a member, and cannot repeat that. It holds the claim until it is one. */

@@ -31,7 +31,7 @@ static int hand_over(struct api *a, struct json_doc *d, struct err *reterr)
 /* The built-in DNS also works if another Service has its address, which the API refuses with 422. */
 static int keep(struct api *a, const struct cluster *c, bool takes_back, struct json_doc *d, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct json *service, *response;
     dns_service_print(c, &text);
     int status = json_parse(d, buf_slice(&text), &service, reterr);
@@ -41,7 +41,6 @@ static int keep(struct api *a, const struct cluster *c, bool takes_back, struct 
         json_set(d, json_get(service, "spec"), "selector", json_new_null(d));
         status = api_request(a, "PATCH", SERVICES "/kube-dns", service, d, &response, reterr);
     }
-    buf_release(&text);
     return status == 409 || status == 422 ? 0 : api_result(status, reterr);
 }
 
@@ -105,11 +104,10 @@ static int attempt(struct api *a, struct cluster *c, struct json_doc *d, struct 
 int network_parts_publish(struct api *a, const struct cluster *c, struct err *reterr)
 {
     struct cluster newest = *c;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     int rv = 1;
     for (int i = 0; rv == 1 && i < ATTEMPTS_MAX; i++)
         rv = attempt(a, &newest, d, reterr);
-    json_doc_free(d);
     return rv == 1 ? reterr->code : rv;
 }
 

@@ -12,20 +12,19 @@
 /* With `removes`, the values are null, as a merge patch needs them. */
 static void put_labels(struct json_doc *d, struct json *node, const char *labels, bool removes)
 {
-    struct buf item = {0};
+    SCOPED(buf_release) struct buf item = {0};
     for (struct slice rest = slice_str(labels); list_next(&rest, &item);) {
         struct slice value = buf_slice(&item);
         const struct slice key = slice_cut(&value, '=');
         json_set_slice(d, json_ensure_object(d, node, "metadata.labels"), key,
                        removes ? json_new_null(d) : json_new_string(d, value));
     }
-    buf_release(&item);
 }
 
 static struct json *taints_of(struct json_doc *d, const char *taints)
 {
     struct json *list = json_new_array(d);
-    struct buf item = {0};
+    SCOPED(buf_release) struct buf item = {0};
     for (struct slice rest = slice_str(taints); list_next(&rest, &item);) {
         struct json *taint = json_new_object(d);
         struct slice effect = buf_slice(&item), value = slice_cut(&effect, ':');
@@ -35,7 +34,6 @@ static struct json *taints_of(struct json_doc *d, const char *taints)
         json_set_string(d, taint, "effect", effect);
         json_append(list, taint);
     }
-    buf_release(&item);
     return list;
 }
 
@@ -76,9 +74,9 @@ static struct json *change_taints(struct json_doc *d, const struct json *now, co
 /* Returns the HTTP status, or an error. */
 static int patch(struct api *a, const struct cluster *before, const struct cluster *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *node, *change = json_new_object(d);
-    char *path = kube_path("/api/v1/nodes/%s", c->host.name);
+    SCOPED_TEXT char *path = kube_path("/api/v1/nodes/%s", c->host.name);
     int status = api_request(a, "GET", path, NULL, d, &node, reterr);
     struct json *taints = change_taints(d, json_at(node, "spec.taints"), before->taints, c->taints);
     put_labels(d, change, before->labels, true);
@@ -95,8 +93,6 @@ static int patch(struct api *a, const struct cluster *before, const struct clust
                          "node.taints: a node may not change its own taints: make the same change with kubectl taint "
                          "node %s, and then run this again",
                          c->host.name);
-    mem_free(path);
-    json_doc_free(d);
     return status;
 }
 
@@ -120,7 +116,7 @@ static void put_cloud(struct json_doc *d, struct json *node, const struct cluste
 
 int node_labels_create_node(struct api *a, const struct cluster *c, const char *body, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *node, *response;
     int status = json_parse(d, slice_str(body), &node, reterr);
     if (status == 0) {
@@ -130,7 +126,6 @@ int node_labels_create_node(struct api *a, const struct cluster *c, const char *
         put_cloud(d, node, c);
         status = api_create(a, "/api/v1/nodes", node, d, &response, reterr);
     }
-    json_doc_free(d);
     if (status != 409)
         return api_result(status, reterr);
     return c->labels[0] == '\0' && c->taints[0] == '\0' ? 0 : node_labels_update(a, c, c, reterr);

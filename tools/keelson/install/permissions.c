@@ -47,7 +47,7 @@ static const struct {
 
 struct json *object_of(struct json_doc *d, const char *yaml)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct json *object = NULL;
     const bool parses =
         yaml_to_json(slice_str(yaml), &text, NULL) == 0 && json_parse(d, buf_slice(&text), &object, NULL) == 0;
@@ -56,13 +56,12 @@ struct json *object_of(struct json_doc *d, const char *yaml)
         json_set_str(d, json_get(object, "roleRef"), "apiGroup", "rbac.authorization.k8s.io");
     for (struct json_iterator i = json_iterate(json_get(object, "subjects")); json_next(&i);)
         json_set_str(d, i.value, "apiGroup", "rbac.authorization.k8s.io"); /* as stored, so that they compare equal */
-    buf_release(&text);
     return object;
 }
 
 int permissions_publish(struct api *a, const struct cluster *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     int rv = reserved_publish(a, c, reterr);
     if (rv == 0)
         rv = cluster_settings_network_publish(a, c, reterr);
@@ -72,7 +71,6 @@ int permissions_publish(struct api *a, const struct cluster *c, struct err *rete
         rv = network_parts_publish(a, c, reterr);
     if (rv == 0)
         rv = kubeadm_publish(a, c, reterr);
-    json_doc_free(d);
     return rv;
 }
 
@@ -88,11 +86,10 @@ static int try_object(struct api *a, const char *collection, const struct json *
 
 int permissions_try(struct api *a, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(objects); i++)
         rv = try_object(a, objects[i].path, object_of(d, objects[i].object), reterr);
-    json_doc_free(d);
     return rv;
 }
 
@@ -100,8 +97,6 @@ int64_t permissions_due_s(const struct cluster *c) { return cluster_has_master(c
 
 int permissions_publish_run(const struct cluster *c, struct err *reterr)
 {
-    struct api *a = cluster_admin(c, reterr);
-    const int rv = a == NULL ? ERR_TLS : permissions_publish(a, c, reterr);
-    api_close(a);
-    return rv;
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
+    return a == NULL ? ERR_TLS : permissions_publish(a, c, reterr);
 }

@@ -66,9 +66,9 @@ static const struct permission discovery[] = {
 /* Joining hosts read the CA from cluster-info without credentials, as with kubeadm. */
 int install_publish_ca(struct api *a, const struct cluster *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *map = json_new_object(d);
-    struct buf ca = {0}, kubeconfig = {0};
+    SCOPED(buf_release) struct buf ca = {0}, kubeconfig = {0};
     char address[320];
     plan_public_endpoint(c, address, sizeof address);
     int rv = pki_read(c, "ca.crt", &ca, reterr);
@@ -83,9 +83,6 @@ int install_publish_ca(struct api *a, const struct cluster *c, struct err *reter
     json_set_str(d, json_ensure_object(d, map, "metadata.annotations"), LINEAGE_ANNOTATION, first);
     if (rv == 0)
         rv = api_ensure(a, "/api/v1/namespaces/kube-public/configmaps", map, reterr);
-    buf_release(&ca);
-    buf_release(&kubeconfig);
-    json_doc_free(d);
     return rv;
 }
 
@@ -102,7 +99,7 @@ static void warn_of_grant(const struct json *created)
 /* `warns`: an administrator may have withdrawn the permission. */
 static int grant(struct api *a, const struct permission *p, bool warns, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *object, *created = NULL;
     int status = json_parse(d, slice_str(p->object), &object, reterr);
     if (status == 0)
@@ -110,7 +107,6 @@ static int grant(struct api *a, const struct permission *p, bool warns, struct e
 
     if (status == 201 && warns)
         warn_of_grant(created);
-    json_doc_free(d);
     return status == 409 ? 0 : api_result(status, reterr);
 }
 
@@ -130,7 +126,7 @@ int install_publish_permissions(struct api *a, const struct cluster *c, struct e
 int install_print_join(struct api *a, const struct cluster *c, bool master, unsigned valid_s, struct err *reterr)
 {
     struct join_token token;
-    struct buf ca = {0}, text = {0};
+    SCOPED(buf_release) struct buf ca = {0}, text = {0};
     char hash[PKI_HASH_TEXT], address[320];
     plan_public_endpoint(c, address, sizeof address);
     int rv = pki_read(c, "ca.crt", &ca, reterr);
@@ -145,8 +141,6 @@ int install_print_join(struct api *a, const struct cluster *c, bool master, unsi
         (void)printf("  keelson join https://%s --token %s --ca-hash sha256:%s%s%s%s\n", address, text.data, hash,
                      implied ? "" : " --pod-network ", implied ? "" : c->pod_network, master ? " --master" : "");
     }
-    buf_release(&ca);
-    buf_release(&text);
     return rv;
 }
 
@@ -224,10 +218,8 @@ int install_unpublished_run(const struct cluster *c, struct err *reterr)
     if (install_unpublished_due_s(c) == 0) /* a retry does not ask for that */
         return 0;
 
-    struct api *a = cluster_admin(c, reterr);
-    const int rv = a == NULL ? ERR_TLS : publish_cluster(a, c, true, reterr);
-    api_close(a);
-    return rv;
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
+    return a == NULL ? ERR_TLS : publish_cluster(a, c, true, reterr);
 }
 
 /* A webhook whose pods cannot run yet refuses the tokens, but the repaired cluster works without them. */
@@ -255,7 +247,7 @@ int install_finish(struct cluster *c, bool is_repair, struct err *reterr)
 {
     const bool first = !c->exists;
     char key[SEALED_KEY_TEXT];
-    struct api *a = cluster_admin(c, reterr);
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
     int rv = a == NULL ? ERR_TLS : publish_or_defer(a, c, is_repair, reterr);
     if (rv == 0)
         rv = install_await_masters(a, reterr);
@@ -286,6 +278,5 @@ int install_finish(struct cluster *c, bool is_repair, struct err *reterr)
         rv = print_joins(a, c, is_repair, reterr);
     if (rv == 0)
         kubelets_advise(a, c);
-    api_close(a);
     return rv;
 }

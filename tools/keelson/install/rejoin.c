@@ -34,11 +34,10 @@ int rejoin_stop(const struct cluster *c, struct err *reterr)
 
 static int record_move(const struct cluster *c, struct err *reterr)
 {
-    char *arguments = mem_printf("join --address %s", c->members[0].address);
+    SCOPED_TEXT char *arguments = mem_printf("join --address %s", c->members[0].address);
     const int rv = unfinished_begin(c, arguments, reterr);
     if (rv == 0)
         (void)printf("moving this host to %s\n", c->members[0].address);
-    mem_free(arguments);
     return rv;
 }
 
@@ -68,20 +67,17 @@ int rejoin_pod_range(struct api *a, struct cluster *c, struct err *reterr)
  * would replace. */
 int rejoin_serving_certificate(const struct cluster *c, struct api *balancer, struct err *reterr)
 {
-    struct api *direct = NULL;
+    SCOPED_API struct api *direct = NULL;
     int64_t since_s;
     for (struct slice rest = slice_str(c->host.apiservers); direct == NULL && rest.size > 0;) {
-        char *address = mem_slice_dup(slice_cut(&rest, ','));
+        SCOPED_TEXT char *address = mem_slice_dup(slice_cut(&rest, ','));
         direct = cluster_api(c, "node", address, 0, reterr);
         if (direct != NULL && api_text(direct, "/readyz", NULL, reterr) != 200) {
             api_close(direct);
             direct = NULL;
         }
-        mem_free(address);
     }
-    const int rv = node_certificate(direct != NULL ? direct : balancer, c, "kubelet-node", true, &since_s, reterr);
-    api_close(direct);
-    return rv;
+    return node_certificate(direct != NULL ? direct : balancer, c, "kubelet-node", true, &since_s, reterr);
 }
 
 /* The agent stops first, so that only another host can renew the Node's Lease. */
@@ -135,7 +131,7 @@ static int rejoin_node(struct cluster *c, const struct rejoin_options *o, struct
 static void list_masters(struct cluster *c)
 {
     struct own_store own;
-    struct buf all = {0};
+    SCOPED(buf_release) struct buf all = {0};
     char address[80];
     own_store_read(c, &own);
     ip_host_port(slice_str(c->members[0].address), 6443, address, sizeof address);
@@ -146,7 +142,6 @@ static void list_masters(struct cluster *c)
             buf_printf(&all, ",%s", address);
     }
     (void)snprintf(c->host.apiservers, sizeof c->host.apiservers, "%s", all.data);
-    buf_release(&all);
 }
 
 static int move_store(struct cluster *c, const char *from, struct err *reterr)
@@ -187,10 +182,8 @@ static int update_master(struct cluster *c, const char *from, bool has_moved, st
 
 static bool is_moving(const struct cluster *c)
 {
-    struct buf arguments = {0};
-    const bool is = unfinished_read(c, &arguments) && strstr(arguments.data, "--address") != NULL;
-    buf_release(&arguments);
-    return is;
+    SCOPED(buf_release) struct buf arguments = {0};
+    return unfinished_read(c, &arguments) && strstr(arguments.data, "--address") != NULL;
 }
 
 static int rejoin_store(struct cluster *c, const struct rejoin_options *o, struct err *reterr)

@@ -75,9 +75,9 @@ static int random_text(const char *letters, char *ret, size_t size, struct err *
 /* Appends a nonce, followed by the encrypted JSON of the files. */
 static int seal(const struct cluster *c, const struct join_token *t, struct buf *out, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = json_new_object(d);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     uint8_t nonce[CIPHER_GCM_NONCE_SIZE], key[16];
     int rv = random_bytes(nonce, sizeof nonce, reterr);
     if (rv == 0)
@@ -89,34 +89,31 @@ static int seal(const struct cluster *c, const struct join_token *t, struct buf 
     ASSERT(valid); /* it comes from token_create or token_parse */
     buf_append(out, (const char *)nonce, sizeof nonce);
     cipher_gcm_seal(slice_of((const char *)key, sizeof key), nonce, slice_str(t->id), buf_slice(&text), out);
-    buf_release(&text);
-    json_doc_free(d);
     return rv;
 }
 
 static int put_sealed(const struct cluster *c, const struct join_token *t, struct json_doc *d, struct json *secret,
                       struct err *reterr)
 {
-    struct buf sealed = {0}, text = {0};
+    SCOPED(buf_release) struct buf sealed = {0}, text = {0};
     int rv = seal(c, t, &sealed, reterr);
     base64_append(&text, buf_slice(&sealed));
     json_set_string(d, json_ensure_object(d, secret, "data"), SEALED, buf_slice(&text));
-    buf_release(&sealed);
-    buf_release(&text);
     return rv;
 }
 
 /* Lets the token read its own Secret. The Role and its binding are deleted with the Secret. */
 static int let_read(struct api *a, const struct join_token *t, struct slice uid, struct err *reterr)
 {
-    char *metadata =
+    SCOPED_TEXT char *metadata =
         mem_printf("\"metadata\":{\"name\":\"keelson:join-%s\",\"ownerReferences\":[{\"apiVersion\":\"v1\","
                    "\"kind\":\"Secret\",\"name\":\"bootstrap-token-%s\",\"uid\":\"%.*s\"}]}",
                    t->id, t->id, SLICE_ARGS(uid));
-    char *role = mem_printf("{%s,\"rules\":[{\"apiGroups\":[\"\"],\"resources\":[\"secrets\"],\"resourceNames\":["
-                            "\"bootstrap-token-%s\"],\"verbs\":[\"get\"]}]}",
-                            metadata, t->id);
-    char *binding =
+    SCOPED_TEXT char *role =
+        mem_printf("{%s,\"rules\":[{\"apiGroups\":[\"\"],\"resources\":[\"secrets\"],\"resourceNames\":["
+                   "\"bootstrap-token-%s\"],\"verbs\":[\"get\"]}]}",
+                   metadata, t->id);
+    SCOPED_TEXT char *binding =
         mem_printf("{%s,\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"Role\",\"name\":"
                    "\"keelson:join-%s\"},\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
                    "\"User\",\"name\":\"system:bootstrap:%s\"}]}",
@@ -124,9 +121,6 @@ static int let_read(struct api *a, const struct join_token *t, struct slice uid,
     int rv = api_make(a, ROLES, role, reterr);
     if (rv == 0)
         rv = api_make(a, BINDINGS, binding, reterr);
-    mem_free(metadata);
-    mem_free(role);
-    mem_free(binding);
     return rv;
 }
 
@@ -142,7 +136,7 @@ int token_create(struct api *a, const struct cluster *c, bool master, unsigned v
         rv = random_text(DIGITS, ret->key, sizeof ret->key, reterr);
     if (rv != 0)
         return rv;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *secret = json_new_object(d), *texts = json_ensure_object(d, secret, "stringData"), *made;
     (void)snprintf(name, sizeof name, "bootstrap-token-%s", ret->id);
     json_set_str(d, json_ensure_object(d, secret, "metadata"), "name", name);
@@ -161,7 +155,6 @@ int token_create(struct api *a, const struct cluster *c, bool master, unsigned v
         rv = api_result(api_request(a, "POST", SECRETS, secret, d, &made, reterr), reterr);
     if (rv == 0 && master)
         rv = let_read(a, ret, json_string_at(made, "metadata.uid"), reterr);
-    json_doc_free(d);
     return rv;
 }
 
@@ -169,7 +162,7 @@ int token_create(struct api *a, const struct cluster *c, bool master, unsigned v
 
 static int unseal(const struct join_token *t, struct slice sealed, struct buf *out, struct err *reterr)
 {
-    struct buf bytes = {0};
+    SCOPED(buf_release) struct buf bytes = {0};
     uint8_t key[16];
     const bool valid = key_from_hex(slice_str(t->key), key, sizeof key);
     ASSERT(valid); /* it comes from token_create or token_parse */
@@ -177,21 +170,18 @@ static int unseal(const struct join_token *t, struct slice sealed, struct buf *o
     if (rv == 0)
         rv = cipher_gcm_open(slice_of((const char *)key, sizeof key), (const uint8_t *)bytes.data, slice_str(t->id),
                              slice_from(buf_slice(&bytes), CIPHER_GCM_NONCE_SIZE), out);
-    buf_release(&bytes);
     return rv == 0 ? 0 : err_set(reterr, ERR_CORRUPT, "--token: its last part does not decrypt the cluster's CAs");
 }
 
 int token_open(struct api *a, const struct join_token *t, struct json_doc *d, struct json **ret, struct err *reterr)
 {
     struct json *secret;
-    struct buf text = {0};
-    char *path = mem_printf(SECRETS "/bootstrap-token-%s", t->id);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *path = mem_printf(SECRETS "/bootstrap-token-%s", t->id);
     int rv = api_get(a, path, d, &secret, reterr);
     if (rv == 0)
         rv = unseal(t, json_string(json_get(json_get(secret, "data"), SEALED)), &text, reterr);
     if (rv == 0)
         rv = json_parse(d, buf_slice(&text), ret, reterr);
-    buf_release(&text);
-    mem_free(path);
     return rv;
 }

@@ -75,11 +75,10 @@ static void note_exits(struct waiting *w)
         if (process_state(w->c, i.member, i.name, NULL) != PROCESS_DIED)
             continue;
 
-        struct buf tail = {0};
+        SCOPED(buf_release) struct buf tail = {0};
         log_tail(w->c, i.member, i.name, LOG_LINES_SHOWN, &tail);
         (void)err_set(&w->failure, ERR_UNAVAILABLE, "%s of %s has exited; its last log lines:\n%s", i.name,
                       i.member->name, tail.size == 0 ? "(none)" : tail.data);
-        buf_release(&tail);
     }
 }
 
@@ -149,14 +148,13 @@ static void repeat(struct waiting *w, int (*attempt)(struct waiting *w, struct r
 
 static void create_first_objects(struct waiting *w)
 {
-    struct buf dns = {0};
+    SCOPED(buf_release) struct buf dns = {0};
     dns_service_print(w->c, &dns);
     repeat(w, create, (struct request){w->api, "/api/v1/namespaces/default/serviceaccounts", default_account});
     if (w->c->local.inherited == NULL && nodes_of(w->c) > 0)
         repeat(w, create, (struct request){w->api, "/api/v1/namespaces/kube-system/services", dns.data});
     if (w->c->ingress)
         repeat(w, create, (struct request){w->api, "/apis/networking.k8s.io/v1/ingressclasses", ingress_class});
-    buf_release(&dns);
 }
 
 /* The proxies start before their roles exist, so they may become ready seconds after their nodes. */
@@ -165,9 +163,8 @@ static void await_proxy(struct waiting *w, const struct member *m, const char *n
     if (!plan_has_node(w->c, m) || process_state(w->c, m, name, NULL) != PROCESS_RUNNING)
         return;
 
-    struct api *a = api_open_plain(m->address, port, PROBE_TIMEOUT_MS);
+    SCOPED_API struct api *a = api_open_plain(m->address, port, PROBE_TIMEOUT_MS);
     repeat(w, probe, (struct request){a, .path = "/readyz"});
-    api_close(a);
 }
 
 int wait_ready(const struct cluster *c, int64_t since_s, struct err *reterr)

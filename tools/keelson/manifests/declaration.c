@@ -19,7 +19,7 @@ static void encode_secret(struct json_doc *d, struct json *secret)
     if (json_type(texts) != JSON_OBJECT)
         return;
 
-    struct buf encoded = {0};
+    SCOPED(buf_release) struct buf encoded = {0};
     for (struct json_iterator i = json_iterate(texts); json_next(&i);) {
         if (json_type(i.value) != JSON_STRING)
             continue;
@@ -29,7 +29,6 @@ static void encode_secret(struct json_doc *d, struct json *secret)
         json_set_slice(d, json_ensure_object(d, secret, "data"), i.key, json_new_string(d, buf_slice(&encoded)));
         json_iterator_remove(&i);
     }
-    buf_release(&encoded);
 
     if (json_size(texts) == 0)
         drop(secret, "stringData");

@@ -23,7 +23,7 @@ static struct json *add_entry(struct json_doc *d, struct json *files, const char
 {
     struct json *file = json_new_object(d);
     const bool is_text = json_utf8(slice_str(path));
-    char *shown = mem_strdup(path);
+    SCOPED_TEXT char *shown = mem_strdup(path);
     for (char *at = shown; !is_text && *at != '\0'; at++)
         if ((unsigned char)*at >= 0x80)
             *at = '?';
@@ -31,7 +31,6 @@ static struct json *add_entry(struct json_doc *d, struct json *files, const char
     if (error != NULL || !is_text)
         json_set_str(d, file, "error", error != NULL ? error : "its name is not UTF-8");
     json_append(files, file);
-    mem_free(shown);
     return file;
 }
 

@@ -78,11 +78,10 @@ static struct json *parse_json(struct json_doc *d, struct slice text)
 
 static int parse_yaml(struct json_doc *d, struct slice text, struct json **ret, struct err *reterr)
 {
-    struct buf json = {0};
+    SCOPED(buf_release) struct buf json = {0};
     int rv = yaml_documents_to_json(text, &json, reterr);
     if (rv == 0)
         rv = json_parse(d, buf_slice(&json), ret, reterr);
-    buf_release(&json);
     return rv;
 }
 

@@ -72,42 +72,38 @@ struct pass {
 
 static void problem(struct pass *p, const char *path, const char *name, const char *text)
 {
-    struct buf line = {0};
+    SCOPED(buf_release) struct buf line = {0};
     buf_printf(&line, "%s: %s%s%s", path, name, name[0] == '\0' ? "" : ": ", text);
     line.size = MIN(line.size, (size_t)1000);
     while (!json_utf8(buf_slice(&line))) /* a message may have been cut inside a character */
         line.size--;
     if (++p->problem_count <= PROBLEMS_MAX)
         json_append(p->problems, json_new_string(p->d, buf_slice(&line)));
-    buf_release(&line);
 }
 
 /* With the cluster's key, because the readers of the report must not guess a Secret's value. */
 static void hash_text(const struct pass *p, struct slice text, char ret[ID_SIZE])
 {
-    struct buf keyed = {0};
+    SCOPED(buf_release) struct buf keyed = {0};
     char hash[TLS_SHA256_TEXT];
     buf_append(&keyed, (const char *)p->key, sizeof p->key);
     buf_append_slice(&keyed, text);
     tls_sha256_text(buf_slice(&keyed), hash);
     memcpy(ret, hash, ID_SIZE - 1);
     ret[ID_SIZE - 1] = '\0';
-    buf_release(&keyed);
 }
 
 static void hash_json(const struct pass *p, const struct json *value, char ret[ID_SIZE])
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     json_print(value, &text);
     hash_text(p, buf_slice(&text), ret);
-    buf_release(&text);
 }
 
 static void hash_kind(const struct pass *p, struct slice group, struct slice kind, char ret[ID_SIZE])
 {
-    char *text = mem_printf("%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(kind));
+    SCOPED_TEXT char *text = mem_printf("%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(kind));
     hash_text(p, slice_str(text), ret);
-    mem_free(text);
 }
 
 /* --- reading --- */
@@ -134,11 +130,10 @@ static void declare(struct pass *p, const struct json *file, const struct json *
         map_put(&p->declared, slice_str(o->id), o);
         return;
     }
-    char *text = first == NULL ? mem_printf("the manifests have more than %d objects", OBJECTS_MAX)
-                               : mem_printf("it differs from the one in %s, which is applied", first->path);
+    SCOPED_TEXT char *text = first == NULL ? mem_printf("the manifests have more than %d objects", OBJECTS_MAX)
+                                           : mem_printf("it differs from the one in %s, which is applied", first->path);
     if (first == NULL || strcmp(first->hash, o->hash) != 0) /* projects often repeat a Namespace */
         problem(p, o->path, o->name, text);
-    mem_free(text);
     declared_free(o);
 }
 
@@ -146,7 +141,7 @@ static void read_file(struct pass *p, const struct json *file)
 {
     const char *path = json_string_at(file, "path").data;
     struct json *objects = NULL;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct err why;
     if (json_get(file, "error") != NULL) {
         problem(p, path, "", json_string_at(file, "error").data);
@@ -159,7 +154,6 @@ static void read_file(struct pass *p, const struct json *file)
         for (struct json_iterator i = json_iterate(objects); json_next(&i);)
             declare(p, file, i.value);
     }
-    buf_release(&text);
 }
 
 /* --- confirmations --- */
@@ -167,10 +161,8 @@ static void read_file(struct pass *p, const struct json *file)
 /* A confirmation counts once, and only for the objects that are missing now. */
 static bool take_confirmation(const struct pass *p)
 {
-    char *path = mem_printf("%s/" CONFIRMATION, p->c->directory);
-    const bool is_taken = p->has_confirmation && unlink(path) == 0;
-    mem_free(path);
-    return is_taken;
+    SCOPED_TEXT char *path = mem_printf("%s/" CONFIRMATION, p->c->directory);
+    return p->has_confirmation && unlink(path) == 0;
 }
 
 static bool awaits_confirmation(const struct json *missing) { return !json_bool_at(missing, "confirmed", false); }
@@ -193,10 +185,9 @@ static void confirm_missing(struct pass *p, bool confirms)
 
 static int save(struct pass *p, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     json_print(p->state, &text);
     const int rv = state_write(p->c, REPORT_MANIFESTS_FILE, buf_slice(&text), reterr);
-    buf_release(&text);
     return rv == 0 ? report_run(p->c, reterr) : rv;
 }
 
@@ -321,12 +312,11 @@ static void fail(struct pass *p, const char *path, const char *name, const struc
 /* A run's results end with its namespace, so a new namespace of that name needs another run. */
 static int hash_run(struct pass *p, const struct declared *o, char ret[ID_SIZE], struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_append_str(&text, o->hash);
     const int rv = objects_namespace_uid(&p->objects, o->object, &text, reterr);
 
     hash_text(p, buf_slice(&text), ret);
-    buf_release(&text);
     return rv;
 }
 
@@ -362,12 +352,10 @@ static int apply_once(struct pass *p, const struct declared *o, const struct jso
 
 static int apply_declaration(struct pass *p, const struct declared *o, struct json *entry, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *object = declaration_of(d, o->object);
-    const int rv = declaration_runs_once(object) ? apply_once(p, o, object, entry, reterr)
-                                                 : objects_apply(&p->objects, object, entry, reterr);
-    json_doc_free(d);
-    return rv;
+    return declaration_runs_once(object) ? apply_once(p, o, object, entry, reterr)
+                                         : objects_apply(&p->objects, object, entry, reterr);
 }
 
 /* A file that is missing for a while must not repeat its Jobs, so only pruning and the limit end a record. */
@@ -476,13 +464,13 @@ static bool prune(struct pass *p, struct slice id, struct json *entry)
         p->leaves_work = true;
         return false;
     }
-    char *name = mem_printf("%s %s", json_string_at(entry, "kind").data, json_string_at(entry, "name").data);
+    SCOPED_TEXT char *name =
+        mem_printf("%s %s", json_string_at(entry, "kind").data, json_string_at(entry, "name").data);
     const int rv = delete_unused(p, entry, &why);
     if (rv == 1)
         (void)fprintf(stderr, "pruned %s, which has left the manifests\n", name);
     else if (rv < 0)
         fail(p, "pruning", name, &why);
-    mem_free(name);
     return rv >= 0;
 }
 
@@ -566,7 +554,7 @@ int64_t manifests_due_s(const struct cluster *c) { return cluster_has_master(c) 
 int manifests_run(const struct cluster *c, struct err *reterr)
 {
     struct pass p = {.c = c, .d = json_doc_new(), .now_s = time(NULL)};
-    char *directory = mem_printf("%s/" MANIFESTS_DIRECTORY, c->directory);
+    SCOPED_TEXT char *directory = mem_printf("%s/" MANIFESTS_DIRECTORY, c->directory);
     p.has_confirmation = state_exists(c, CONFIRMATION); /* before the listing, which must show what it confirms */
     const struct json *files = directory_list(p.d, directory);
     p.state = report_manifests_state(c, p.d);
@@ -581,6 +569,5 @@ int manifests_run(const struct cluster *c, struct err *reterr)
     const bool is_idle = files == NULL; /* its creation wakes the task, but a change in a subdirectory would not */
     MAP_RELEASE_WITH(&p.declared, declared_free);
     json_doc_free(p.d);
-    mem_free(directory);
     return rv < 0 ? err_wrap(reterr, rv, "apply the manifests") : is_idle ? 0 : TASK_PENDING;
 }

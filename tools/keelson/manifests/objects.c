@@ -52,15 +52,13 @@ static bool is_established(const struct json *crd)
 static int patch_or_create(struct api *a, const char *path, const struct json *object, struct json_doc *d,
                            struct json **ret, struct err *why)
 {
-    char *item = mem_printf("%s" AS_MANAGER, path);
-    char *collection = mem_printf("%.*s" AS_MANAGER, (int)(strrchr(path, '/') - path), path);
+    SCOPED_TEXT char *item = mem_printf("%s" AS_MANAGER, path);
+    SCOPED_TEXT char *collection = mem_printf("%.*s" AS_MANAGER, (int)(strrchr(path, '/') - path), path);
 
     int status = api_request(a, "PATCH", item, object, d, ret, why);
     if (status == 404)
         status = api_request(a, "POST", collection, object, d, ret, why);
 
-    mem_free(item);
-    mem_free(collection);
     return status;
 }
 
@@ -83,9 +81,8 @@ int objects_namespace_uid(struct objects *o, const struct json *object, struct b
         return err_set(reterr, ERR_UNAVAILABLE, "the API does not respond");
 
     struct json *response = NULL;
-    char *path = kube_path("/api/v1/namespaces/%.*s", SLICE_ARGS(namespace_of(object)));
+    SCOPED_TEXT char *path = kube_path("/api/v1/namespaces/%.*s", SLICE_ARGS(namespace_of(object)));
     const int status = api_request(o->api, "GET", path, NULL, o->d, &response, reterr);
-    mem_free(path);
 
     buf_append_slice(out, json_string_at(response, "metadata.uid"));
     return result_of(o, status, response, reterr);
@@ -93,9 +90,9 @@ int objects_namespace_uid(struct objects *o, const struct json *object, struct b
 
 int objects_apply(struct objects *o, const struct json *object, struct json *reference, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *response = NULL;
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     json_set_string(o->d, reference, "apiVersion", json_string_at(object, "apiVersion"));
     json_set_string(o->d, reference, "kind", json_string_at(object, "kind"));
     json_set_string(o->d, reference, "namespace", namespace_of(object));
@@ -112,16 +109,14 @@ int objects_apply(struct objects *o, const struct json *object, struct json *ref
     if (rv == 0 && documents_is_crd(object) && !is_established(response) &&
         (rv = api_await(o->api, path.data, is_established, ESTABLISHED_MS, d, &response, reterr)) != 0)
         (void)err_wrap(reterr, rv, "it is not Established");
-    buf_release(&path);
-    json_doc_free(d);
     return rv;
 }
 
 int objects_exist(struct objects *o, const struct json *reference, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *response = NULL;
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     int rv = find_path(o, reference, true, &path, reterr);
     if (rv == 0) {
         const int status = api_request(o->api, "GET", path.data, NULL, d, &response, reterr);
@@ -129,8 +124,6 @@ int objects_exist(struct objects *o, const struct json *reference, struct err *r
     }
 
     const bool exists = rv == 0 && json_same(json_at(response, "metadata.uid"), json_get(reference, "uid"));
-    buf_release(&path);
-    json_doc_free(d);
     return rv == 0 || rv == ERR_NOT_FOUND ? exists : rv;
 }
 
@@ -140,13 +133,12 @@ int objects_delete(struct objects *o, const struct json *reference, struct err *
     json_set_string(o->d, json_ensure_object(o->d, applied, "metadata"), "uid", json_string_at(reference, "uid"));
     const struct api_deletion evidence = {applied, .exception = "the files were judged, not the object's content"};
 
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     int rv = find_path(o, reference, true, &path, reterr);
     if (rv == 0) {
         const int status = api_delete(o->api, path.data, evidence, o->d, &response, reterr);
         rv = status == 404 || status == 409 ? ERR_NOT_FOUND : result_of(o, status, response, reterr);
     }
-    buf_release(&path);
     if (rv == ERR_NOT_FOUND)
         return 0;
     return rv == 0 ? 1 : rv;

@@ -15,14 +15,13 @@
 
 bool clocks_read(struct api *a, int64_t *ret_s)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *review;
     struct err why;
     int64_t theirs_us = 0;
     (void)api_request(a, "POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", json_new_object(d), d, &review,
                       &why); /* an error has no time */
     const bool is_known = time_parse(json_string_at(review, "metadata.creationTimestamp"), &theirs_us) == 0;
-    json_doc_free(d);
     *ret_s = theirs_us / 1000000;
     return is_known;
 }
@@ -56,9 +55,9 @@ void clocks_warn(const struct cluster *c)
         if (m->id == own.id || m->witness)
             continue;
         ip_host_port(membership_host(slice_str(m->address)), 6443, address, sizeof address);
-        struct api *a = api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = ASK_MS});
+        SCOPED_API struct api *a =
+            api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = ASK_MS});
         agrees = clocks_compare(a, &why) == 0;
-        api_close(a);
     }
     if (!agrees && why.code != 0)
         (void)fprintf(stderr, "keelson: warning: %s\n", why.message);

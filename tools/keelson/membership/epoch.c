@@ -50,27 +50,19 @@ int epoch_advance(struct cluster *c, struct err *reterr)
 
 uint64_t epoch_load(const char *masters_file)
 {
-    struct buf text = {0};
-    char *path = mem_printf(EPOCH_FILE, masters_file);
-    const uint64_t epoch = text_file_read(path, &text, NULL) == 0 ? strtoull(text.data, NULL, 10) : 0;
-    buf_release(&text);
-    mem_free(path);
-    return epoch;
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *path = mem_printf(EPOCH_FILE, masters_file);
+    return text_file_read(path, &text, NULL) == 0 ? strtoull(text.data, NULL, 10) : 0;
 }
 
 uint64_t epoch_seen(const struct cluster *c)
 {
-    char *masters = mem_printf("%s/apiservers", c->directory);
-    const uint64_t epoch = epoch_load(masters);
-    mem_free(masters);
-    return epoch;
+    SCOPED_TEXT char *masters = mem_printf("%s/apiservers", c->directory);
+    return epoch_load(masters);
 }
 
 int epoch_save(const char *masters_file, uint64_t epoch, struct err *reterr)
 {
-    char *path = mem_printf(EPOCH_FILE, masters_file), *text = mem_printf("%" PRIu64 "\n", epoch);
-    const int rv = file_write_durably(path, slice_str(text), 0644, reterr);
-    mem_free(path);
-    mem_free(text);
-    return rv;
+    SCOPED_TEXT char *path = mem_printf(EPOCH_FILE, masters_file), *text = mem_printf("%" PRIu64 "\n", epoch);
+    return file_write_durably(path, slice_str(text), 0644, reterr);
 }

@@ -55,7 +55,7 @@ static void add_list(struct store_addresses *all, struct slice addresses)
 void membership_addresses(const struct cluster *c, const struct own_store *own, struct store_addresses *ret)
 {
     struct store_addresses all = {0};
-    struct buf learned = {0};
+    SCOPED(buf_release) struct buf learned = {0};
     store_addresses_add_own(&all, c);
     for (size_t i = 0; i < own->members.count; i++)
         store_addresses_add(&all, slice_str(own->members.list[i].address));
@@ -64,7 +64,6 @@ void membership_addresses(const struct cluster *c, const struct own_store *own, 
     add_list(&all, slice_str(c->host.stores));
     ret->count = all.count - 1;
     memcpy(ret->list, all.list + 1, ret->count * sizeof all.list[0]);
-    buf_release(&learned);
 }
 
 /* Asks all stores at once, so that silent ones cost one timeout together. */
@@ -199,10 +198,9 @@ int membership_forget_tunnel(struct api *a, struct slice host, struct err *reter
 /* A witness has no credentials to publish its new address. */
 static int follow_witness(struct api *a, const struct member_state *witness, struct err *reterr)
 {
-    char *names = mem_printf("%.*s %s", SLICE_ARGS(membership_host(slice_str(witness->address))), witness->name);
-    const int rv = reserved_set(a, witness->name, slice_str(names), reterr);
-    mem_free(names);
-    return rv;
+    SCOPED_TEXT char *names =
+        mem_printf("%.*s %s", SLICE_ARGS(membership_host(slice_str(witness->address))), witness->name);
+    return reserved_set(a, witness->name, slice_str(names), reterr);
 }
 
 int membership_forget(const struct cluster *c, const struct members_state *s, const struct member_state *gone,
@@ -219,7 +217,7 @@ int membership_forget(const struct cluster *c, const struct members_state *s, co
         namesake = strcmp(m->name, gone->name) == 0 ? m : namesake;
     }
     (void)snprintf(id, sizeof id, "%016" PRIx64, gone->id);
-    struct api *a = open_admin(c, s, gone->id, reterr);
+    SCOPED_API struct api *a = open_admin(c, s, gone->id, reterr);
     int rv = a == NULL ? ERR_TLS : 0;
     if (rv == 0 && !has_address)
         rv = membership_forget_tunnel(a, membership_host(slice_str(gone->address)), reterr);
@@ -229,7 +227,6 @@ int membership_forget(const struct cluster *c, const struct members_state *s, co
         rv = reserved_remove(a, gone->name, reterr);
     else if (rv == 0 && namesake->witness)
         rv = follow_witness(a, namesake, reterr);
-    api_close(a);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "remove the entries of %s from ConfigMaps in kube-system", gone->name);
 }
 
@@ -248,7 +245,7 @@ static int forget_if_gone(const struct cluster *c, const struct members_state *s
 
 int membership_follow(const struct cluster *c, const struct members_state *s, struct err *reterr)
 {
-    struct buf before = {0}, now = {0};
+    SCOPED(buf_release) struct buf before = {0}, now = {0};
     int rv = 0;
     for (const struct member_state *m = s->list; m < s->list + s->count; m++)
         buf_printf(&now, "%016" PRIx64 " %s %s\n", m->id, m->address, m->name);
@@ -257,7 +254,5 @@ int membership_follow(const struct cluster *c, const struct members_state *s, st
         rv = forget_if_gone(c, s, slice_cut(&rest, '\n'), reterr);
     if (rv == 0 && !slice_equal(buf_slice(&before), buf_slice(&now)))
         rv = state_write_public(c, SEEN_FILE, buf_slice(&now), reterr);
-    buf_release(&before);
-    buf_release(&now);
     return rv;
 }

@@ -25,25 +25,22 @@
 /* Returns the revision. */
 static int64_t read_file(const struct cluster *c, struct store_addresses *all)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     (void)state_read(c, OBSOLETE_MASTERS_FILE, &text); /* most masters have none */
     struct slice rest = buf_slice(&text);
     const int64_t revision = slice_cut(&rest, '\n').size > 0 ? strtoll(text.data, NULL, 10) : INT64_MAX;
     while (rest.size > 0)
         store_addresses_add(all, slice_cut(&rest, '\n'));
-    buf_release(&text);
     return revision;
 }
 
 static int write_file(const struct cluster *c, int64_t revision, const struct store_addresses *all, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_printf(&text, "%lld\n", (long long)revision);
     for (size_t i = 0; i < all->count; i++)
         buf_printf(&text, "%s\n", all->list[i]);
-    const int rv = state_write_public(c, OBSOLETE_MASTERS_FILE, buf_slice(&text), reterr);
-    buf_release(&text);
-    return rv;
+    return state_write_public(c, OBSOLETE_MASTERS_FILE, buf_slice(&text), reterr);
 }
 
 static int64_t revision_of(const struct json *object)
@@ -62,7 +59,7 @@ int obsolete_masters_decide(const struct cluster *c, enum obsolete_masters_rule 
 int obsolete_masters_remember(struct api *a, const struct cluster *c, struct err *reterr)
 {
     struct store_addresses all = {0};
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *leases;
     int rv = api_get(a, LEASES, d, &leases, reterr);
     if (rv == 0)
@@ -70,7 +67,6 @@ int obsolete_masters_remember(struct api *a, const struct cluster *c, struct err
     (void)read_file(c, &all); /* left by an interrupted attempt, or an earlier recovery */
     if (rv == 0)
         rv = write_file(c, revision_of(leases), &all, reterr);
-    json_doc_free(d);
     return rv;
 }
 
@@ -113,8 +109,8 @@ static bool are_replaced(const struct cluster *c)
     if (has_old_master(c, &former))
         return true;
     struct err why;
-    struct api *a = cluster_admin(c, &why);
-    struct json_doc *d = json_doc_new();
+    SCOPED_API struct api *a = cluster_admin(c, &why);
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list = NULL;
     bool has = false;
     if (a != NULL) /* an error lists no Leases */
@@ -122,8 +118,6 @@ static bool are_replaced(const struct cluster *c)
     for (struct json_iterator i = json_iterate(json_get(list, "items")); !has && json_next(&i);)
         has = !slice_is(json_string_at(i.value, "metadata.name"), c->host.name) && revision_of(i.value) > revision &&
               has_moved(i.value, epoch_of(slice_str(c->id)));
-    json_doc_free(d);
-    api_close(a);
     return has;
 }
 
@@ -161,12 +155,11 @@ static int exchange(const struct cluster *c, const char *address, const char *id
     if (tls == NULL)
         return ERR_TLS;
     struct api *a = api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = SEND_MS});
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *request = json_new_object(d), *response;
     json_set_str(d, request, "cluster", id);
     const int status = api_request(a, "POST", OBSOLETE_MASTERS_PATH, request, d, &response, why);
     *ret_epoch = epoch_of(json_string_at(response, "cluster"));
-    json_doc_free(d);
     api_close(a);
     tls_unref(tls);
     return status;

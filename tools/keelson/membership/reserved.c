@@ -12,10 +12,8 @@
 
 int reserved_set(struct api *a, const char *host, struct slice names, struct err *reterr)
 {
-    char *key = mem_printf(HOST_RESERVED_MASTER "%s", host);
-    const int rv = api_ensure_key(a, HOST_RESERVED_NAMES, key, names, reterr);
-    mem_free(key);
-    return rv;
+    SCOPED_TEXT char *key = mem_printf(HOST_RESERVED_MASTER "%s", host);
+    return api_ensure_key(a, HOST_RESERVED_NAMES, key, names, reterr);
 }
 
 int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr)
@@ -26,7 +24,7 @@ int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr)
     ip_network_print(&six, services[IP_V6]);
     const char *const words[] = {c->host.name,         c->virtual_address, c->public_name,
                                  c->certificate_names, services[IP_V4],    services[IP_V6]};
-    struct buf names = {0};
+    SCOPED(buf_release) struct buf names = {0};
     buf_append_str(&names, c->members[0].address);
     for (size_t i = 0; i < ARRAY_LEN(words); i++)
         if (words[i][0] != '\0')
@@ -34,13 +32,12 @@ int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr)
     const int rv = reserved_set(a, c->host.name, buf_slice(&names), reterr);
     if (rv == 0)
         serving_certificates_warn(a, c);
-    buf_release(&names);
     return rv;
 }
 
 int reserved_addresses(struct api *a, struct store_addresses *all, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *map;
     const int status = api_request(a, "GET", MAPS "/" HOST_RESERVED_NAMES, NULL, d, &map, reterr);
     for (struct json_iterator i = json_iterate(json_get(map, "data")); status == 200 && json_next(&i);) {
@@ -50,7 +47,6 @@ int reserved_addresses(struct api *a, struct store_addresses *all, struct err *r
         if (slice_has_prefix(i.key, SLICE(HOST_RESERVED_MASTER)))
             store_addresses_add(all, slice_str(address));
     }
-    json_doc_free(d);
     return status == 404 ? 0 : api_result(status, reterr);
 }
 

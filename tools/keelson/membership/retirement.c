@@ -33,18 +33,15 @@ static char *record_of(const struct cluster *c, enum retirement s)
 
 void retirement_record(const struct cluster *c, enum retirement s)
 {
-    char *text = record_of(c, s);
+    SCOPED_TEXT char *text = record_of(c, s);
     (void)state_write_public(c, RETIRED_FILE, slice_str(text),
                              NULL); /* otherwise the next check asks the other stores again */
-    mem_free(text);
 }
 
 static bool is_recorded(const struct cluster *c, enum retirement s)
 {
-    char *text = record_of(c, s);
-    const bool is = state_holds(c, RETIRED_FILE, slice_str(text));
-    mem_free(text);
-    return is;
+    SCOPED_TEXT char *text = record_of(c, s);
+    return state_holds(c, RETIRED_FILE, slice_str(text));
 }
 
 enum retirement retirement_known(const struct cluster *c)
@@ -113,10 +110,8 @@ enum retirement retirement_check(const struct cluster *c) { return check(c, ASK_
 /* A store that started now would create an empty data directory in the place of the one that is being written. */
 static bool awaits_data(const struct cluster *c)
 {
-    char *store = own_store_path(c);
-    const bool awaits = (unfinished_is(c, "snapshot") || unfinished_is(c, "recover")) && access(store, F_OK) != 0;
-    mem_free(store);
-    return awaits;
+    SCOPED_TEXT char *store = own_store_path(c);
+    return (unfinished_is(c, "snapshot") || unfinished_is(c, "recover")) && access(store, F_OK) != 0;
 }
 
 int retirement_allows_start(const struct cluster *c, const struct member *m, bool asks, struct err *reterr)
@@ -174,14 +169,13 @@ int64_t retirement_due_s(const struct cluster *c) { return has_store(c) ? time(N
 /* True if this host's load balancer probes every member, and so would notice a newer epoch there. */
 static bool balancer_watches(const struct cluster *c, const struct members_state *s)
 {
-    struct buf learned = {0};
+    SCOPED(buf_release) struct buf learned = {0};
     bool watches = state_read(c, "apiservers", &learned);
     for (const struct member_state *m = s->list; watches && m < s->list + s->count; m++) {
         char api[80];
         ip_host_port(membership_host(slice_str(m->address)), 6443, api, sizeof api);
         watches = m->witness || strstr(learned.data, api) != NULL;
     }
-    buf_release(&learned);
     return watches;
 }
 

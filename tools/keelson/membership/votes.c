@@ -37,7 +37,7 @@ int membership_find(const struct members_state *s, const char *word, const struc
                     struct err *reterr)
 {
     const struct member_state *found = NULL;
-    struct buf all = {0};
+    SCOPED(buf_release) struct buf all = {0};
     size_t count = 0;
     for (const struct member_state *m = s->list; word[0] != '\0' && m < s->list + s->count; m++)
         if (is_called(m, word)) {
@@ -50,7 +50,6 @@ int membership_find(const struct members_state *s, const char *word, const struc
                    : count > 1 ? err_set(reterr, ERR_CONFLICT, "%zu masters are called %s, so give the ID of one: %s",
                                          count, word, all.data)
                                : 0;
-    buf_release(&all);
     if (rv == 0)
         *ret = found;
     return rv;

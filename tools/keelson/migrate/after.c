@@ -26,12 +26,11 @@ static bool holds_version(const struct cluster *c)
 static int write_confirmed_settings(struct move_host *h, struct err *reterr)
 {
     struct json *file = json_new_object(h->doc), *arguments = json_new_array(h->doc);
-    struct buf word = {0};
+    SCOPED(buf_release) struct buf word = {0};
 
     for (struct slice rest = slice_str(h->cluster.apiserver_arguments); list_next(&rest, &word);)
         if (!slice_has_prefix(buf_slice(&word), SLICE(EMULATED_VERSION_FLAG)))
             json_append(arguments, json_new_str(h->doc, word.data));
-    buf_release(&word);
 
     json_set(h->doc, json_ensure_object(h->doc, file, "arguments"), "apiserver", arguments);
     return file_write_durably(MOVE_CONFIRMED, slice_str(move_json_text(h, file)), 0600, reterr);
@@ -108,15 +107,13 @@ static void list_own_nodes(const struct move_host *h, struct buf *out)
 {
     struct json *nodes = NULL;
     struct err why;
-    struct api *a = cluster_admin(&h->cluster, &why);
+    SCOPED_API struct api *a = cluster_admin(&h->cluster, &why);
 
     if (a == NULL || api_list_metadata(a, "/api/v1/nodes?labelSelector=" IDENTITIES_LABEL, h->doc, &nodes, &why) != 200)
         (void)fprintf(stderr, "keelson: warning: cannot look for nodes that run keelson: %s\n", why.message);
     for (struct json_iterator i = json_iterate(json_get(nodes, "items")); json_next(&i);)
         buf_printf(out, "  the node %.*s runs keelson, and loses its permissions\n",
                    SLICE_ARGS(json_string_at(i.value, "metadata.name")));
-
-    api_close(a);
 }
 
 static int check_losses(const struct migration *m, struct err *reterr)

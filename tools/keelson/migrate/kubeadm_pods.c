@@ -108,20 +108,13 @@ static int put_back(struct move_host *h, enum component which, struct err *reter
 static bool is_process_of(const struct static_pod *pod, enum component which, int pid)
 {
     static const char *const flags[COMPONENTS] = {"etcd-servers", "kubeconfig", "kubeconfig", "listen-peer-urls"};
-    char *word = mem_printf("--%s=%s", flags[which], static_pod_flag(pod, flags[which]));
-    char *command = mem_printf("/proc/%d/cmdline", pid), *network = mem_printf("/proc/%d/ns/net", pid);
-    struct buf words = {0};
+    SCOPED_TEXT char *word = mem_printf("--%s=%s", flags[which], static_pod_flag(pod, flags[which]));
+    SCOPED_TEXT char *command = mem_printf("/proc/%d/cmdline", pid), *network = mem_printf("/proc/%d/ns/net", pid);
+    SCOPED(buf_release) struct buf words = {0};
 
-    const bool is = text_file_read(command, &words, NULL) == 0 && words.size > 0 &&
-                    strcmp(words.data, pod->program) == 0 &&
-                    memmem(words.data, words.size, word, strlen(word) + 1) != NULL &&
-                    file_stamp(network).inode == file_stamp("/proc/self/ns/net").inode;
-
-    buf_release(&words);
-    mem_free(word);
-    mem_free(command);
-    mem_free(network);
-    return is;
+    return text_file_read(command, &words, NULL) == 0 && words.size > 0 && strcmp(words.data, pod->program) == 0 &&
+           memmem(words.data, words.size, word, strlen(word) + 1) != NULL &&
+           file_stamp(network).inode == file_stamp("/proc/self/ns/net").inode;
 }
 
 int kubeadm_process(struct move_host *h, enum component which, struct err *reterr)

@@ -37,12 +37,11 @@ static int open_cluster(struct move_host *h, struct err *reterr)
 
 static int receive_plan(struct move_host *h, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const int number = fd_read_all(STDIN_FILENO, TEXT_FILE_BYTES_MAX, &text);
     const int rv = number == 0 ? json_parse(h->doc, buf_slice(&text), &h->plan, reterr)
                                : err_set_errno(reterr, number, "receive the plan");
 
-    buf_release(&text);
     return rv == 0 ? move_plan_write(h, reterr) : rv;
 }
 
@@ -160,12 +159,11 @@ int master_start_store(struct move_host *h, struct err *reterr)
 /* cluster-info stays as it is, because it has the address of the operator's load balancer. */
 static int publish(struct move_host *h, struct err *reterr)
 {
-    struct api *a = cluster_admin(&h->cluster, reterr);
+    SCOPED_API struct api *a = cluster_admin(&h->cluster, reterr);
     int rv = a == NULL ? ERR_TLS : move_note_additions(h, a, reterr);
     if (rv == 0)
         rv = install_publish_permissions(a, &h->cluster, reterr);
 
-    api_close(a);
     return rv;
 }
 

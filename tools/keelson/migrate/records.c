@@ -47,22 +47,19 @@ void move_host_release(struct move_host *h)
 
 const char *move_json_text(struct move_host *h, const struct json *value)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     json_print(value, &text);
 
-    const char *kept = arena_strdup(&h->memory, buf_slice(&text));
-    buf_release(&text);
-    return kept;
+    return arena_strdup(&h->memory, buf_slice(&text));
 }
 
 int move_file_read(struct move_host *h, const char *path, struct slice *ret, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const int rv = text_file_read(path, &text, reterr);
     if (rv == 0)
         *ret = arena_slice(&h->memory, buf_slice(&text));
 
-    buf_release(&text);
     return rv;
 }
 

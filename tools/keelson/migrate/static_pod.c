@@ -94,14 +94,13 @@ const char *static_pod_path(const struct static_pod *p, const char *path)
     if (mount == NULL || json_get(volume, "hostPath") == NULL)
         return "";
 
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_append_slice(&text, directory_at(volume, "hostPath.path"));
     if (directory_at(mount, "subPath").size > 0)
         buf_printf(&text, "/%.*s", SLICE_ARGS(directory_at(mount, "subPath")));
     buf_append_str(&text, path + directory_at(mount, "mountPath").size);
 
     const struct slice on_host = keep(p->doc, buf_slice(&text));
-    buf_release(&text);
     return on_host.data;
 }
 

@@ -67,14 +67,13 @@ static int check_validity(const char *path, struct slice pem, struct err *reterr
 static int check_kubeconfig(struct move_host *h, const char *path, struct err *reterr)
 {
     struct json *config = NULL;
-    struct buf pem = {0};
+    SCOPED(buf_release) struct buf pem = {0};
     int rv = config_file_read(h->doc, path, &config, reterr);
 
     const struct slice data =
         json_string_at(json_element(json_get(config, "users"), 0), "user.client-certificate-data");
     if (rv == 0 && data.size > 0 && base64_decode(data, &pem) == 0)
         rv = check_validity(path, buf_slice(&pem), reterr);
-    buf_release(&pem);
     return rv;
 }
 
@@ -240,13 +239,12 @@ static int check_settings(struct survey *s, struct err *reterr)
 static int try_program(struct move_host *h, const char *name, const char *arguments, struct err *reterr)
 {
     const char *argv[KEELSON_ARGS_MAX] = {move_program(h, name), "--check-config", "--log-level=error"};
-    struct buf word = {0};
+    SCOPED(buf_release) struct buf word = {0};
     size_t count = 3;
 
     for (struct slice rest = slice_str(arguments); list_next(&rest, &word);)
         if (!slice_has_prefix(buf_slice(&word), SLICE("--v="))) /* log lines would hide the error */
             argv[count++] = arena_strdup(&h->memory, buf_slice(&word));
-    buf_release(&word);
 
     ASSERT(count < ARRAY_LEN(argv));
     return host_run_argv(NULL, reterr, (char *const *)argv);
@@ -257,7 +255,7 @@ static int try_apiserver(struct survey *s, struct err *reterr)
     static const char *const files[] = {"tls-cert-file", "tls-private-key-file", "client-ca-file",
                                         "requestheader-client-ca-file", "service-account-signing-key-file"};
     struct move_host *h = s->h;
-    struct buf all = {0};
+    SCOPED(buf_release) struct buf all = {0};
 
     buf_printf(&all, "%s --isolated --processes=1 --store=127.0.0.1:2379", h->cluster.apiserver_arguments);
     if (static_pod_flag(s->api, "audit-log-path")[0] != '\0')
@@ -267,7 +265,6 @@ static int try_apiserver(struct survey *s, struct err *reterr)
 
     const int rv = try_program(h, "apiserver", all.data, reterr);
     directory_remove(TRIAL_AUDIT_LOG);
-    buf_release(&all);
     return rv;
 }
 
@@ -403,7 +400,7 @@ static int check_ca(struct survey *s, struct err *reterr)
 static int check_encryption(struct survey *s, struct err *reterr)
 {
     struct slice theirs = {0};
-    struct buf ours = {0};
+    SCOPED(buf_release) struct buf ours = {0};
     int rv = handover_encryption(&s->h->cluster, &ours, reterr);
     if (rv == 0 && static_pod_flag(s->api, "encryption-provider-config")[0] != '\0')
         rv = read_file_of(s, "encryption-provider-config", &theirs, reterr);
@@ -411,7 +408,6 @@ static int check_encryption(struct survey *s, struct err *reterr)
     if (rv == 0 && !slice_equal(theirs, buf_slice(&ours)))
         rv = err_set(reterr, ERR_CONFLICT, "kube-apiserver needs keelson's encryption configuration: name it in %s",
                      kubeadm_manifest(s->h, MOVE_DIRECTORY, KUBE_APISERVER));
-    buf_release(&ours);
     return rv;
 }
 

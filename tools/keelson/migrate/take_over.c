@@ -202,15 +202,13 @@ static int give(struct planning *p, const char *key, struct slice value, struct 
 
 static int give_union(struct planning *p, const char *key, struct err *reterr)
 {
-    struct buf all = {0};
+    SCOPED(buf_release) struct buf all = {0};
     for (struct json_iterator m = json_iterate(p->masters); json_next(&m);)
         for (struct json_iterator i = json_iterate(json_get(m.value, key)); json_next(&i);)
             if (!list_has(all.data, json_string(i.value)))
                 list_append(&all, json_string(i.value));
 
-    const int rv = give(p, key, buf_slice(&all), reterr);
-    buf_release(&all);
-    return rv;
+    return give(p, key, buf_slice(&all), reterr);
 }
 
 static int merge_settings(struct planning *p, struct err *reterr)
@@ -346,11 +344,10 @@ static void print_settings(const struct cluster *c)
 
     (void)printf("Settings:\n");
     for (const struct setting *s = settings; s->key != NULL; s++) {
-        struct buf value = {0};
+        SCOPED(buf_release) struct buf value = {0};
         setting_get(s, c, &value);
         if (s->scope == SCOPE_CLUSTER && setting_differs(s, c, &usual))
             (void)printf("  %s: %s\n", s->key, value.data);
-        buf_release(&value);
     }
 }
 

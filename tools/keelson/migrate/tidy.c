@@ -36,10 +36,9 @@ static int record(struct move_host *h, struct api *a, const char *field, const c
     if (is_same_minor(former.data, value))
         return 0;
 
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     path_replace(json_string_at(map, "data.ClusterConfiguration"), former.data, value, &text);
     json_set_string(h->doc, json_get(map, "data"), "ClusterConfiguration", buf_slice(&text));
-    buf_release(&text);
     return api_result(api_request(a, "PUT", KUBEADM_CONFIG, map, h->doc, &map, reterr), reterr);
 }
 
@@ -104,10 +103,9 @@ static int delete_own(struct move_host *h, struct api *a, const struct collectio
         if (!is_own(h, c, i.value))
             continue;
 
-        char *path = api_object_path(c->path, i.value);
+        SCOPED_TEXT char *path = api_object_path(c->path, i.value);
         const int status = api_delete(a, path, (struct api_deletion){.judged = i.value}, h->doc, &response, reterr);
         rv = status == 404 ? 0 : api_result(status, reterr);
-        mem_free(path);
     }
     return rv;
 }
@@ -129,10 +127,9 @@ static int read_built_in(struct move_host *h, struct api *a, struct json *out, s
             rv = api_get(a, arena_printf(&h->memory, "%s?labelSelector=" BUILT_IN, c->path), h->doc, &list, reterr);
 
         for (struct json_iterator i = json_iterate(json_get(list, "items")); json_next(&i);) {
-            char *path = api_object_path(c->path, i.value);
+            SCOPED_TEXT char *path = api_object_path(c->path, i.value);
             if (json_get(i.value, "aggregationRule") == NULL)
                 json_set_slice(h->doc, out, slice_str(path), json_copy(h->doc, i.value));
-            mem_free(path);
         }
     }
     return rv;
@@ -192,13 +189,12 @@ int move_tidy(struct move_host *h, struct err *reterr)
     if (rv != 0)
         return rv;
 
-    struct api *a = cluster_admin(&h->cluster, reterr);
+    SCOPED_API struct api *a = cluster_admin(&h->cluster, reterr);
     rv = a == NULL ? ERR_TLS : record_return(h, a, reterr);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(collections); i++)
         rv = delete_own(h, a, &collections[i], reterr);
     if (rv == 0)
         rv = remove_additions(h, a, reterr);
 
-    api_close(a);
     return rv;
 }

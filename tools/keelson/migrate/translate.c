@@ -55,9 +55,8 @@ static void give(const struct part *p, const char *key, struct slice value)
 
 static void pass(struct part *p, struct pod_flag f)
 {
-    char *word = mem_printf("--%s=%s", f.name, f.value);
+    SCOPED_TEXT char *word = mem_printf("--%s=%s", f.name, f.value);
     list_append(&p->arguments, slice_str(word));
-    mem_free(word);
 }
 
 static void need_file(struct part *p, struct pod_flag f)
@@ -218,22 +217,20 @@ static void translate_flag(struct part *p, struct pod_flag f)
 
 static void translate_defaults(struct part *p)
 {
-    struct buf name = {0};
+    SCOPED(buf_release) struct buf name = {0};
     for (const struct rule *r = rules; r < rules + ARRAY_LEN(rules); r++)
         for (struct slice rest = slice_str(r->flags); applies(r, p) && r->absent != NULL && list_next(&rest, &name);)
             if (static_pod_flag(p->pod, name.data)[0] == '\0')
                 r->apply(p, (struct pod_flag){name.data, r->absent});
-    buf_release(&name);
 }
 
 static void give_exceptions(const struct part *p, struct slice hosts)
 {
-    struct buf list = {0};
+    SCOPED(buf_release) struct buf list = {0};
     while (hosts.size > 0)
         list_append(&list, slice_trim(slice_cut(&hosts, ',')));
 
     give(p, "proxy.except", buf_slice(&list));
-    buf_release(&list);
 }
 
 /* kubeadm copies the proxy variables of its own environment into the pods. */

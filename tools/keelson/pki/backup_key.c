@@ -17,19 +17,18 @@ bool key_from_hex(struct slice text, uint8_t *ret, size_t size)
 
 static int key_read(const struct cluster *c, struct buf *out, struct err *reterr)
 {
-    char *path = mem_printf("%s/backup.key", c->directory);
+    SCOPED_TEXT char *path = mem_printf("%s/backup.key", c->directory);
     int rv = text_file_read(path, out, reterr);
     while (rv == 0 && out->size > 0 && out->data[out->size - 1] == '\n')
         out->data[--out->size] = '\0';
-    mem_free(path);
     return rv;
 }
 
 /* Backups of an earlier cluster on this host may need the key that is replaced. */
 static int set_other_key_aside(const struct cluster *c, const char *path, const char *key, struct err *reterr)
 {
-    struct buf old = {0};
-    char *aside = mem_printf("%s.%lld", path, (long long)time(NULL));
+    SCOPED(buf_release) struct buf old = {0};
+    SCOPED_TEXT char *aside = mem_printf("%s.%lld", path, (long long)time(NULL));
     int rv = key_read(c, &old, reterr);
     if (rv == ERR_NOT_FOUND && path_is_absent(path))
         rv = 0;
@@ -39,59 +38,50 @@ static int set_other_key_aside(const struct cluster *c, const char *path, const 
         if (rv == 0)
             (void)printf("the key of this host's earlier backups is kept in %s\n", aside);
     }
-    buf_release(&old);
-    mem_free(aside);
     return rv;
 }
 
 int backup_key_retire(const struct cluster *c, struct err *reterr)
 {
-    char *path = mem_printf("%s/backup.key", c->directory);
-    const int rv = set_other_key_aside(c, path, "", reterr);
-    mem_free(path);
-    return rv;
+    SCOPED_TEXT char *path = mem_printf("%s/backup.key", c->directory);
+    return set_other_key_aside(c, path, "", reterr);
 }
 
 int backup_key_keep(const struct cluster *c, const char *key, struct err *reterr)
 {
-    char *path = mem_printf("%s/backup.key", c->directory), *line = mem_printf("%s\n", key);
+    SCOPED_TEXT char *path = mem_printf("%s/backup.key", c->directory), *line = mem_printf("%s\n", key);
     int rv = set_other_key_aside(c, path, key, reterr);
     if (rv == 0)
         rv = file_write_durably(path, slice_str(line), 0600, reterr);
-    mem_free(path);
-    mem_free(line);
     return rv;
 }
 
 int backup_key_make(const struct cluster *c, char ret[SEALED_KEY_TEXT], struct err *reterr)
 {
-    struct buf old = {0};
+    SCOPED(buf_release) struct buf old = {0};
     uint8_t bytes[SEALED_KEY_SIZE];
     int rv = 0;
     if (key_read(c, &old, NULL) == 0 && sealed_key_parse(buf_slice(&old), bytes, NULL) == 0)
         (void)snprintf(ret, SEALED_KEY_TEXT, "%s", old.data);
     else if ((rv = sealed_key_make(ret, reterr)) == 0)
         rv = backup_key_keep(c, ret, reterr);
-    buf_release(&old);
     return rv;
 }
 
 int backup_key_bytes(const struct cluster *c, uint8_t ret[SEALED_KEY_SIZE], struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int rv = key_read(c, &text, reterr);
     if (rv == 0)
         rv = sealed_key_parse(buf_slice(&text), ret, reterr);
-    buf_release(&text);
     return rv;
 }
 
 int backup_key_print(const struct cluster *c, struct json_doc *d, struct json *all, struct err *reterr)
 {
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     int rv = key_read(c, &key, reterr);
     json_set_string(d, all, "backupKey", buf_slice(&key));
-    buf_release(&key);
     return rv;
 }
 

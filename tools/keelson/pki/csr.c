@@ -38,15 +38,12 @@ static int pair_copy(const struct cluster *c, const char *from, const char *to, 
     static const char *const endings[] = {"key", "crt"};
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(endings); i++) {
-        struct buf text = {0};
-        char *source = mem_printf("%s.%s", from, endings[i]),
-             *target = mem_printf("%s/pki/%s.%s%s", c->directory, to, endings[i], suffix);
+        SCOPED(buf_release) struct buf text = {0};
+        SCOPED_TEXT char *source = mem_printf("%s.%s", from, endings[i]),
+                         *target = mem_printf("%s/pki/%s.%s%s", c->directory, to, endings[i], suffix);
         rv = pki_read(c, source, &text, reterr);
         if (rv == 0)
             rv = file_write_durably(target, buf_slice(&text), i == 0 ? 0600 : 0644, reterr);
-        buf_release(&text);
-        mem_free(source);
-        mem_free(target);
     }
     return rv;
 }
@@ -54,11 +51,9 @@ static int pair_copy(const struct cluster *c, const char *from, const char *to, 
 /* The previous pair is complete while its certificate exists. */
 static void keep_previous(const struct cluster *c, const char *file)
 {
-    char *previous = mem_printf(PREVIOUS, file), *certificate = mem_printf("pki/%s.crt", previous);
+    SCOPED_TEXT char *previous = mem_printf(PREVIOUS, file), *certificate = mem_printf("pki/%s.crt", previous);
     state_remove(c, certificate);
     (void)pair_copy(c, file, previous, "", NULL); /* the renewal matters more */
-    mem_free(previous);
-    mem_free(certificate);
 }
 
 static bool is_valid_now(const struct cluster *c, const char *file)
@@ -99,9 +94,9 @@ static int check_issued(const struct cluster *c, const char *file, const struct 
 static int keep(const struct cluster *c, const char *file, const struct json *csr, int64_t *ret_since_s,
                 struct err *reterr)
 {
-    struct buf pem = {0};
+    SCOPED(buf_release) struct buf pem = {0};
     struct validity issued = {0};
-    char *path = mem_printf("%s/pki/%s.crt.next", c->directory, file);
+    SCOPED_TEXT char *path = mem_printf("%s/pki/%s.crt.next", c->directory, file);
     int rv = base64_decode(json_string_at(csr, "status.certificate"), &pem) == 0 && pem.size > 0
                  ? pki_certificate_since(buf_slice(&pem), &issued.since_s, reterr)
                  : err_set(reterr, ERR_FORBIDDEN, "the cluster refused the certificate: %.*s",
@@ -117,15 +112,13 @@ static int keep(const struct cluster *c, const char *file, const struct json *cs
         rv = file_write_durably(path, buf_slice(&pem), 0644, reterr);
     if (rv == 0)
         rv = pair_install(c, file, reterr);
-    mem_free(path);
-    buf_release(&pem);
     return rv;
 }
 
 static struct json *request_of(struct json_doc *d, struct slice pem, const char *signer, bool server)
 {
     struct json *csr = json_new_object(d), *spec = json_ensure_object(d, csr, "spec"), *usages = json_new_array(d);
-    struct buf base64 = {0};
+    SCOPED(buf_release) struct buf base64 = {0};
     base64_append(&base64, pem);
     json_set_str(d, json_ensure_object(d, csr, "metadata"), "generateName", HOST_REQUEST_PREFIX);
     json_set_string(d, spec, "request", buf_slice(&base64));
@@ -133,7 +126,6 @@ static struct json *request_of(struct json_doc *d, struct slice pem, const char 
     json_append(usages, json_new_str(d, "digital signature"));
     json_append(usages, json_new_str(d, server ? "server auth" : "client auth"));
     json_set(d, spec, "usages", usages);
-    buf_release(&base64);
     return csr;
 }
 
@@ -146,9 +138,9 @@ struct request {
 static int submit(struct api *a, const struct cluster *c, const struct request *r, int64_t *ret_since_s,
                   struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *made;
-    struct buf pem = {0};
+    SCOPED(buf_release) struct buf pem = {0};
     int rv = pki_request_make(&r->wanted, &pem, reterr);
     if (rv == 0) {
         const struct json *csr = request_of(d, buf_slice(&pem), r->signer, r->wanted.address != NULL);
@@ -156,7 +148,8 @@ static int submit(struct api *a, const struct cluster *c, const struct request *
         rv = api_result(status, reterr);
     }
     if (rv == 0) {
-        char *name = mem_slice_dup(json_string_at(made, "metadata.name")), *path = kube_path(CSRS "/%s", name);
+        SCOPED_TEXT char *name = mem_slice_dup(json_string_at(made, "metadata.name")),
+                         *path = kube_path(CSRS "/%s", name);
         rv = api_await(a, path, is_decided, r->timeout_ms, d, &made, reterr);
         if (rv == 0)
             rv = keep(c, r->file, made, ret_since_s, reterr);
@@ -165,11 +158,7 @@ static int submit(struct api *a, const struct cluster *c, const struct request *
                           "the certificate %s was not signed (see kubectl describe csr %s; keelson status on a master "
                           "names a webhook that is down)",
                           r->file, name);
-        mem_free(name);
-        mem_free(path);
     }
-    buf_release(&pem);
-    json_doc_free(d);
     return rv;
 }
 
@@ -178,9 +167,9 @@ int node_certificate(struct api *a, const struct cluster *c, const char *file, b
 {
     const bool component =
         strcmp(file, "netproxy") == 0 || strcmp(file, "ingress") == 0 || strcmp(file, "balance") == 0;
-    char *key = mem_printf("%s/pki/%s.key.next", c->directory, file);
-    char *group = component ? mem_printf("keelson:%s", file) : mem_strdup("system:nodes");
-    char *user = mem_printf("%s:%s", component ? group : "system:node", c->host.name);
+    SCOPED_TEXT char *key = mem_printf("%s/pki/%s.key.next", c->directory, file);
+    SCOPED_TEXT char *group = component ? mem_printf("keelson:%s", file) : mem_strdup("system:nodes");
+    SCOPED_TEXT char *user = mem_printf("%s:%s", component ? group : "system:node", c->host.name);
     struct request r = {.file = file,
                         .signer = component ? "kubernetes.io/kube-apiserver-client"
                                   : server  ? "kubernetes.io/kubelet-serving"
@@ -191,9 +180,5 @@ int node_certificate(struct api *a, const struct cluster *c, const char *file, b
                                    .address = server ? c->members[0].address : NULL,
                                    .key_file = key},
                         .timeout_ms = SIGNED_MS};
-    const int rv = submit(a, c, &r, ret_since_s, reterr);
-    mem_free(key);
-    mem_free(group);
-    mem_free(user);
-    return rv;
+    return submit(a, c, &r, ret_since_s, reterr);
 }

@@ -269,13 +269,11 @@ static int check_token_key(const struct cluster *c, struct err *reterr)
 
 static int mark_next(const struct cluster *c, const char *file, const char *ending, struct err *reterr)
 {
-    struct buf text = {0};
-    char *name = mem_printf("%s%s", file, ending);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *name = mem_printf("%s%s", file, ending);
     int rv = text_file_read(pki_path(c, name, ".next").text, &text, reterr);
     if (rv == 0)
         rv = mark_provisional(c, name, buf_slice(&text), reterr);
-    buf_release(&text);
-    mem_free(name);
     return rv;
 }
 

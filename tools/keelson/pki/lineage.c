@@ -13,12 +13,11 @@
 
 void lineage_read(const struct cluster *c, char ret[PKI_HASH_TEXT])
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (state_read(c, FIRST_FILE, &text))
         (void)snprintf(ret, PKI_HASH_TEXT, "%s", text.data);
     else if (pki_read(c, "ca.crt", &text, NULL) != 0 || pki_key_hash(buf_slice(&text), ret, NULL) != 0)
         ret[0] = '\0';
-    buf_release(&text);
 }
 
 int lineage_save(const struct cluster *c, struct slice hash, struct err *reterr)
@@ -42,13 +41,11 @@ bool lineage_next_ca(struct slice *rest, struct slice *ret)
 
 static bool is_revoked(const struct cluster *c, const char *file, struct slice trusted)
 {
-    struct buf text = {0};
-    char *name = mem_printf("%s.crt", file);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *name = mem_printf("%s.crt", file);
     bool is = pki_read(c, name, &text, NULL) == 0;
     for (struct slice ca; is && lineage_next_ca(&trusted, &ca);)
         is = !pki_is_signed_by(buf_slice(&text), ca);
-    buf_release(&text);
-    mem_free(name);
     return is;
 }
 

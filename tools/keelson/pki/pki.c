@@ -147,18 +147,15 @@ int pair_install(const struct cluster *c, const char *file, struct err *reterr)
 
 bool pair_is_interrupted(const struct cluster *c, const char *file)
 {
-    struct buf certificate = {0}, key = {0};
+    SCOPED(buf_release) struct buf certificate = {0}, key = {0};
     char next_certificate[PATH_SIZE], next_key[PATH_SIZE], current_key[PATH_SIZE];
     path_of(c, file, "crt.next", next_certificate);
     path_of(c, file, "key.next", next_key);
     path_of(c, file, "key", current_key);
     /* A certificate that was written before its key does not match the installed key. */
-    const bool is = access(next_key, F_OK) != 0 && text_file_read(next_certificate, &certificate, NULL) == 0 &&
-                    text_file_read(current_key, &key, NULL) == 0 &&
-                    pki_check_pair(buf_slice(&certificate), buf_slice(&key), NULL) == 0;
-    buf_release(&certificate);
-    buf_release(&key);
-    return is;
+    return access(next_key, F_OK) != 0 && text_file_read(next_certificate, &certificate, NULL) == 0 &&
+           text_file_read(current_key, &key, NULL) == 0 &&
+           pki_check_pair(buf_slice(&certificate), buf_slice(&key), NULL) == 0;
 }
 
 void pair_finish(const struct cluster *c, const char *file)
@@ -173,14 +170,13 @@ void pair_finish(const struct cluster *c, const char *file)
 int certificate_validity(const struct cluster *c, const char *file, struct validity *ret, struct err *reterr)
 {
     char path[PATH_SIZE];
-    struct buf pem = {0};
+    SCOPED(buf_release) struct buf pem = {0};
     path_of(c, file, "crt", path);
     int rv = text_file_read(path, &pem, reterr);
     if (rv == 0)
         rv = pki_certificate_since(buf_slice(&pem), &ret->since_s, reterr);
     if (rv == 0)
         rv = pki_certificate_until(buf_slice(&pem), &ret->until_s, reterr);
-    buf_release(&pem);
     return rv;
 }
 
@@ -218,7 +214,7 @@ struct alternatives {
 
 static void alternatives_add(struct alternatives *a, const char *list)
 {
-    struct buf item = {0};
+    SCOPED(buf_release) struct buf item = {0};
     struct ip address;
     for (struct slice rest = slice_str(list); list_next(&rest, &item);) {
         const char *host = arena_strdup(&a->memory, buf_slice(&item));
@@ -228,7 +224,6 @@ static void alternatives_add(struct alternatives *a, const char *list)
         else
             a->names[a->name_count++] = host;
     }
-    buf_release(&item);
 }
 
 static void alternatives_of(const struct cluster *c, const struct leaf *l, struct alternatives *a)
@@ -247,10 +242,9 @@ static void alternatives_of(const struct cluster *c, const struct leaf *l, struc
     alternatives_add(a, "kubernetes kubernetes.default kubernetes.default.svc");
     alternatives_add(a, arena_printf(&a->memory, "kubernetes.default.svc.%s localhost", plan_domain(c)));
 
-    struct buf shared = {0};
+    SCOPED(buf_release) struct buf shared = {0};
     api_names(c, &shared);
     alternatives_add(a, shared.data);
-    buf_release(&shared);
 }
 
 int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr)
@@ -288,7 +282,7 @@ int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr
 /* A stored certificate of an early release omits `certificate_names`, and has an address as a DNS name. */
 static bool has_api_names(const struct cluster *c, struct slice pem)
 {
-    struct buf all = {0}, item = {0};
+    SCOPED(buf_release) struct buf all = {0}, item = {0};
     struct ip address;
     bool has = true;
 
@@ -297,14 +291,12 @@ static bool has_api_names(const struct cluster *c, struct slice pem)
         has = ip_read(buf_slice(&item), &address) ? pki_has_address(pem, item.data)
                                                   : pki_certificate_covers(pem, item.data);
 
-    buf_release(&all);
-    buf_release(&item);
     return has;
 }
 
 bool leaf_is_current(const struct cluster *c, const struct leaf *l)
 {
-    struct buf leaf = {0}, ca_file = {0};
+    SCOPED(buf_release) struct buf leaf = {0}, ca_file = {0};
     char path[PATH_SIZE];
     path_of(c, l->file, "crt", path);
     bool is = text_file_read(path, &leaf, NULL) == 0;
@@ -312,8 +304,6 @@ bool leaf_is_current(const struct cluster *c, const struct leaf *l)
     is = is && text_file_read(path, &ca_file, NULL) == 0 && pki_is_signed_by(buf_slice(&leaf), buf_slice(&ca_file)) &&
          (!is_api(l) || has_api_names(c, buf_slice(&leaf))) &&
          (!is_kubelet(l) || !pki_has_address(buf_slice(&leaf), "127.0.0.1")); /* as in an early one that is stored */
-    buf_release(&leaf);
-    buf_release(&ca_file);
     return is;
 }
 

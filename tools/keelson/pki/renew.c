@@ -78,10 +78,8 @@ static int ask(const struct cluster *c, const struct leaf *l, struct err *reterr
         return err_set(reterr, ERR_UNAUTHORIZED,
                        "this node's certificate is not valid yet by this host's clock. If that is right, run keelson "
                        "token on a master, and join again with the command that it prints");
-    struct api *a = cluster_api(c, "node", NULL, 0, reterr);
-    const int rv = a == NULL ? ERR_TLS : node_certificate(a, c, l->file, l->server, &since_s, reterr);
-    api_close(a);
-    return rv;
+    SCOPED_API struct api *a = cluster_api(c, "node", NULL, 0, reterr);
+    return a == NULL ? ERR_TLS : node_certificate(a, c, l->file, l->server, &since_s, reterr);
 }
 
 /* --- both --- */
@@ -90,7 +88,7 @@ int certificates_lock(const struct cluster *c, struct err *reterr)
 {
     struct leaf leaves[LEAVES_MAX];
     const char *files[LEAVES_MAX + 3];
-    char *path = mem_printf("%s/pki", c->directory);
+    SCOPED_TEXT char *path = mem_printf("%s/pki", c->directory);
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || flock(fd, LOCK_EX) != 0) {
         (void)err_set_errno(reterr, errno, "lock %s", path);
@@ -100,7 +98,6 @@ int certificates_lock(const struct cluster *c, struct err *reterr)
     }
     for (size_t i = 0, count = files_of(c, leaves, files); fd >= 0 && i < count; i++)
         pair_finish(c, files[i]);
-    mem_free(path);
     return fd;
 }
 
@@ -108,13 +105,10 @@ int certificates_lock(const struct cluster *c, struct err *reterr)
 static bool kubeconfig_is_stale(const struct cluster *c)
 {
     struct stat certificate, kubeconfig;
-    char *certificate_path = mem_printf("%s/pki/admin.crt", c->directory);
-    char *kubeconfig_path = mem_printf("%s/admin.kubeconfig", c->directory);
-    const bool is = stat(certificate_path, &certificate) == 0 && stat(kubeconfig_path, &kubeconfig) == 0 &&
-                    kubeconfig.st_mtime < certificate.st_mtime;
-    mem_free(certificate_path);
-    mem_free(kubeconfig_path);
-    return is;
+    SCOPED_TEXT char *certificate_path = mem_printf("%s/pki/admin.crt", c->directory);
+    SCOPED_TEXT char *kubeconfig_path = mem_printf("%s/admin.kubeconfig", c->directory);
+    return stat(certificate_path, &certificate) == 0 && stat(kubeconfig_path, &kubeconfig) == 0 &&
+           kubeconfig.st_mtime < certificate.st_mtime;
 }
 
 int renewal_run(const struct cluster *c, struct err *reterr)
@@ -204,10 +198,9 @@ void certificates_print(const struct cluster *c, struct buf *out)
 {
     struct leaf leaves[LEAVES_MAX];
     const char *files[LEAVES_MAX + 3];
-    struct buf lines = {0};
+    SCOPED(buf_release) struct buf lines = {0};
     for (size_t i = 0, count = files_of(c, leaves, files); i < count; i++)
         validity_print(c, files[i], &lines);
     if (lines.size > 0)
         buf_printf(out, "%-28s %-10s %s\n%s", "CERTIFICATE", "DAYS LEFT", "VALID UNTIL", lines.data);
-    buf_release(&lines);
 }

@@ -55,7 +55,7 @@ const char *rotation_ca(size_t at, const char **ret_name)
 
 int rotation_encrypt(struct slice key, struct slice text, struct buf *ret, struct err *reterr)
 {
-    struct buf sealed = {0};
+    SCOPED(buf_release) struct buf sealed = {0};
     uint8_t nonce[CIPHER_GCM_NONCE_SIZE];
     int rv = random_bytes(nonce, sizeof nonce, reterr);
     if (rv == 0) {
@@ -63,27 +63,23 @@ int rotation_encrypt(struct slice key, struct slice text, struct buf *ret, struc
         cipher_gcm_seal(key, nonce, SLICE(ROTATION_NAME), text, &sealed);
         base64_append(ret, buf_slice(&sealed));
     }
-    buf_release(&sealed);
     return rv;
 }
 
 bool rotation_decrypt(struct slice key, struct slice base64, struct buf *ret)
 {
-    struct buf sealed = {0};
-    const bool opens = base64_decode(base64, &sealed) == 0 && sealed.size > CIPHER_GCM_NONCE_SIZE &&
-                       cipher_gcm_open(key, (const uint8_t *)sealed.data, SLICE(ROTATION_NAME),
-                                       slice_from(buf_slice(&sealed), CIPHER_GCM_NONCE_SIZE), ret) == 0;
-    buf_release(&sealed);
-    return opens;
+    SCOPED(buf_release) struct buf sealed = {0};
+    return base64_decode(base64, &sealed) == 0 && sealed.size > CIPHER_GCM_NONCE_SIZE &&
+           cipher_gcm_open(key, (const uint8_t *)sealed.data, SLICE(ROTATION_NAME),
+                           slice_from(buf_slice(&sealed), CIPHER_GCM_NONCE_SIZE), ret) == 0;
 }
 
 /* Derives a key from the store CA's key, which only the masters and a witness have. */
 static int shared_key(const struct cluster *c, char ret[TLS_SHA256_TEXT], struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int rv = pki_read(c, "store-ca.key", &text, reterr);
     tls_sha256_text(buf_slice(&text), ret);
-    buf_release(&text);
     return rv;
 }
 
@@ -91,7 +87,7 @@ static int shared_key(const struct cluster *c, char ret[TLS_SHA256_TEXT], struct
 
 int rotation_seal(const struct cluster *c, struct json_doc *d, struct json *all, struct buf *ret, struct err *reterr)
 {
-    struct buf text = {0}, sealed = {0};
+    SCOPED(buf_release) struct buf text = {0}, sealed = {0};
     struct json *store = json_ensure_object(d, all, "store-ca");
     uint8_t key[SEALED_KEY_SIZE];
     char shared[TLS_SHA256_TEXT];
@@ -104,15 +100,13 @@ int rotation_seal(const struct cluster *c, struct json_doc *d, struct json *all,
     json_print(all, &text);
     if (rv == 0)
         rv = rotation_encrypt(slice_of((const char *)key, sizeof key), buf_slice(&text), ret, reterr);
-    buf_release(&text);
-    buf_release(&sealed);
     return rv;
 }
 
 int rotation_fetch(struct api *a, const struct cluster *c, struct json_doc *d, struct json **ret, struct err *reterr)
 {
     struct json *secret;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     uint8_t key[SEALED_KEY_SIZE];
     int rv = api_get(a, ROTATION_SECRETS "/" ROTATION_NAME, d, &secret, reterr);
     if (rv == 0)
@@ -123,7 +117,6 @@ int rotation_fetch(struct api *a, const struct cluster *c, struct json_doc *d, s
                      "cannot decrypt the new CAs with %s/backup.key: copy that file from another master", c->directory);
     if (rv == 0)
         rv = json_parse(d, buf_slice(&text), ret, reterr);
-    buf_release(&text);
     return rv;
 }
 
@@ -131,10 +124,8 @@ int rotation_fetch(struct api *a, const struct cluster *c, struct json_doc *d, s
 
 static int put(const struct cluster *c, const char *file, struct slice text, unsigned mode, struct err *reterr)
 {
-    char *path = mem_printf("%s/pki/%s", c->directory, file);
-    int rv = file_write_durably(path, text, mode, reterr);
-    mem_free(path);
-    return rv;
+    SCOPED_TEXT char *path = mem_printf("%s/pki/%s", c->directory, file);
+    return file_write_durably(path, text, mode, reterr);
 }
 
 static void both_of(enum rotation_step step, struct slice old, struct slice new, struct buf *out)
@@ -148,7 +139,7 @@ static void both_of(enum rotation_step step, struct slice old, struct slice new,
 static int take_ca(const struct cluster *c, const char *file, const struct json *a, enum rotation_step step,
                    struct err *reterr)
 {
-    struct buf certificates = {0}, key = {0};
+    SCOPED(buf_release) struct buf certificates = {0}, key = {0};
     char name[64];
     (void)snprintf(name, sizeof name, "%s.crt", file);
     /* A master that was restored during the rotation starts at the first step, but may have only the new key. */
@@ -175,38 +166,33 @@ static int take_ca(const struct cluster *c, const char *file, const struct json 
         rv = put(c, name, json_string_at(a, "cross"), 0644, reterr);
     if (rv == 0)
         rv = pair_install(c, file, reterr);
-    buf_release(&certificates);
-    buf_release(&key);
     return rv;
 }
 
 static int take_all(const struct cluster *c, struct api *a, enum rotation_step step, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = NULL;
     const char *file;
     int rv = rotation_fetch(a, c, d, &all, reterr);
     for (size_t i = 0; rv == 0 && (file = rotation_ca(i, NULL)) != NULL; i++)
         rv = take_ca(c, file, json_get(all, file), step, reterr);
-    json_doc_free(d);
     return rv;
 }
 
 static int take_public(const struct cluster *c, const struct json *data, enum rotation_step step, struct err *reterr)
 {
-    struct buf certificates = {0};
+    SCOPED(buf_release) struct buf certificates = {0};
     both_of(step, json_string_at(data, "old"), json_string_at(data, "new"), &certificates);
-    int rv = put(c, "ca.crt", buf_slice(&certificates), 0644, reterr);
-    buf_release(&certificates);
-    return rv;
+    return put(c, "ca.crt", buf_slice(&certificates), 0644, reterr);
 }
 
 /* The new key is encrypted with the key that it replaces. After a power loss, it may have replaced that key already. */
 static int take_store(const struct cluster *c, const struct json *data, enum rotation_step step, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *a = json_copy(d, json_get(data, "store-ca"));
-    struct buf certificates = {0}, key = {0};
+    SCOPED(buf_release) struct buf certificates = {0}, key = {0};
     char shared[TLS_SHA256_TEXT];
     int rv = pki_read(c, "store-ca.crt", &certificates, reterr);
     if (rv == 0 && slice_has_prefix(buf_slice(&certificates), json_string_at(a, "new")))
@@ -218,9 +204,6 @@ static int take_store(const struct cluster *c, const struct json *data, enum rot
     json_set_string(d, a, "key", buf_slice(&key));
     if (rv == 0)
         rv = take_ca(c, "store-ca", a, step, reterr);
-    buf_release(&certificates);
-    buf_release(&key);
-    json_doc_free(d);
     return rv;
 }
 
@@ -244,13 +227,11 @@ static int report(const struct cluster *c, struct api *a, const char *mark, enum
 {
     if (c->host.witness)
         return rotation_witness_put(c, c->host.name, slice_str(mark), reterr);
-    char *node = kube_path("/api/v1/nodes/%s", c->host.name), *done = mem_printf("done.%s", c->host.name);
+    SCOPED_TEXT char *node = kube_path("/api/v1/nodes/%s", c->host.name), *done = mem_printf("done.%s", c->host.name);
     const int status = cluster_has_master(c) ? api_patch_key(a, ROTATION_MAPS "/" ROTATION_NAME, "data", done,
                                                              slice_str(rotation_step_name(step)), reterr)
                                              : api_patch_key(a, node, "metadata.annotations", ROTATION_ANNOTATION,
                                                              slice_str(mark), reterr);
-    mem_free(node);
-    mem_free(done);
     return api_result(status, reterr);
 }
 
@@ -284,7 +265,7 @@ static int take_step(const struct cluster *c, struct api *a, const struct json *
 static int follow(const struct cluster *c, struct api *a, const struct json *data, struct err *reterr)
 {
     char mark[64];
-    char *own = mem_printf("master.%s", c->host.name);
+    SCOPED_TEXT char *own = mem_printf("master.%s", c->host.name);
     const enum rotation_step step = rotation_step_of(json_string(json_get(data, cluster_has_master(c) ? own
                                                                                 : c->host.witness     ? "step"
                                                                                                       : "nodes")));
@@ -301,7 +282,6 @@ static int follow(const struct cluster *c, struct api *a, const struct json *dat
     }
     if (rv == 0 && !state_holds(c, MARK_FILE, slice_str(mark)))
         rv = state_write_public(c, MARK_FILE, slice_str(mark), reterr);
-    mem_free(own);
     return rv;
 }
 
@@ -310,7 +290,7 @@ static int follow_api(const struct cluster *c, struct err *reterr)
     struct api *a = cluster_api(c, cluster_has_master(c) ? "admin" : "node", NULL, 0, reterr);
     if (a == NULL)
         return ERR_TLS;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *map;
     int status = api_request(a, "GET", ROTATION_MAPS "/" ROTATION_NAME, NULL, d, &map, reterr);
     int rv = status < 0 ? TASK_PENDING : status != 200 && status != 404 && status != 403 ? reterr->code : 0;
@@ -318,7 +298,6 @@ static int follow_api(const struct cluster *c, struct err *reterr)
         rv = follow(c, a, json_get(map, "data"), reterr);
     else if (rv == 0) /* 403: nodes get permission to read it only when a rotation starts */
         state_remove(c, MARK_FILE);
-    json_doc_free(d);
     api_close(a);
     return rv;
 }
@@ -335,7 +314,7 @@ static bool is_finishing(const struct json *data)
 
 static int check_joining(const struct cluster *c, const struct json *data, struct slice published, struct err *reterr)
 {
-    struct buf ca = {0};
+    SCOPED(buf_release) struct buf ca = {0};
     int rv = pki_read(c, "ca.crt", &ca, reterr);
     if (rv == 0 && data != NULL && (json_get(data, "since") == NULL || is_finishing(data)))
         rv = err_set(reterr, ERR_CONFLICT,
@@ -347,15 +326,14 @@ static int check_joining(const struct cluster *c, const struct json *data, struc
         rv = err_set(
             reterr, ERR_CONFLICT,
             "--token is from before the last step of a CA rotation: create a new one with keelson token --master");
-    buf_release(&ca);
     return rv;
 }
 
 int rotation_join(struct api *a, const struct cluster *c, struct slice published, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *map, *patch = json_new_object(d), *steps_of = json_ensure_object(d, patch, "data");
-    char *wanted = mem_printf("master.%s", c->host.name), *done = mem_printf("done.%s", c->host.name);
+    SCOPED_TEXT char *wanted = mem_printf("master.%s", c->host.name), *done = mem_printf("done.%s", c->host.name);
     const int status = api_request(a, "GET", ROTATION_MAPS "/" ROTATION_NAME, NULL, d, &map, reterr);
     int rv = status == 404 ? 0 : api_result(status, reterr);
     if (rv == 0)
@@ -364,9 +342,6 @@ int rotation_join(struct api *a, const struct cluster *c, struct slice published
     json_set_str(d, steps_of, done, rotation_step_name(ROTATION_ISSUE));
     if (rv == 0 && status == 200)
         rv = api_result(api_request(a, "PATCH", ROTATION_MAPS "/" ROTATION_NAME, patch, d, &map, reterr), reterr);
-    mem_free(wanted);
-    mem_free(done);
-    json_doc_free(d);
     return rv;
 }
 
@@ -374,20 +349,16 @@ int rotation_join(struct api *a, const struct cluster *c, struct slice published
 
 int rotation_witness_put(const struct cluster *c, const char *host, struct slice message, struct err *reterr)
 {
-    char *key = mem_printf(ROTATION_KEYS "%s", host);
+    SCOPED_TEXT char *key = mem_printf(ROTATION_KEYS "%s", host);
     const struct kv_op op = {.kind = KV_OP_PUT, .put = {.key = slice_str(key), .value = message}};
-    int rv = members_do(c, &op, NULL, reterr);
-    mem_free(key);
-    return rv;
+    return members_do(c, &op, NULL, reterr);
 }
 
 int rotation_witness_get(const struct cluster *c, const char *host, struct buf *ret, struct err *reterr)
 {
-    char *key = mem_printf(ROTATION_KEYS "%s", host);
+    SCOPED_TEXT char *key = mem_printf(ROTATION_KEYS "%s", host);
     const struct kv_op op = {.kind = KV_OP_RANGE, .range = {.span = {.key = slice_str(key)}}};
-    int rv = members_do(c, &op, ret, reterr);
-    mem_free(key);
-    return rv;
+    return members_do(c, &op, ret, reterr);
 }
 
 int rotation_witness_clear(const struct cluster *c, struct err *reterr)
@@ -399,8 +370,8 @@ int rotation_witness_clear(const struct cluster *c, struct err *reterr)
 
 static int follow_store(const struct cluster *c, struct err *reterr)
 {
-    struct buf message = {0};
-    struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf message = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *data;
     int rv = rotation_witness_get(c, c->host.name, &message, reterr);
     if (rv == 0 && message.size == 0)
@@ -408,8 +379,6 @@ static int follow_store(const struct cluster *c, struct err *reterr)
     else if (rv == 0 &&
              json_parse(d, buf_slice(&message), &data, NULL) == 0) /* otherwise the value is this host's own report */
         rv = follow(c, NULL, data, reterr);
-    json_doc_free(d);
-    buf_release(&message);
     return rv;
 }
 

@@ -33,7 +33,7 @@ static struct slice name_of(const struct json *csr) { return json_string_at(csr,
 static const char *conflict_of(const struct cluster *c, const struct json *csr, struct json_doc *d)
 {
     const char *found = NULL;
-    struct buf pem = {0}, hosts = {0}, host = {0};
+    SCOPED(buf_release) struct buf pem = {0}, hosts = {0}, host = {0};
     api_names(c, &hosts);
     list_append(&hosts, slice_str(c->members[0].address));
 
@@ -42,22 +42,18 @@ static const char *conflict_of(const struct cluster *c, const struct json *csr, 
             if (pki_certificate_covers(buf_slice(&pem), host.data))
                 found = json_string(json_new_str(d, host.data)).data;
 
-    buf_release(&pem);
-    buf_release(&hosts);
-    buf_release(&host);
     return found;
 }
 
 void serving_certificates_warn(struct api *a, const struct cluster *c)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     for (struct json_iterator i = list_requests(a, d); json_next(&i);) {
         const char *host = conflict_of(c, i.value, d);
         if (host != NULL)
             (void)fprintf(stderr, "keelson: warning: " CONFLICT ": " CONFLICT_ADVICE "\n", SLICE_ARGS(user_of(i.value)),
                           SLICE_ARGS(name_of(i.value)), host);
     }
-    json_doc_free(d);
 }
 
 static bool is_newer(const struct json *a, const struct json *b)
@@ -70,8 +66,8 @@ void serving_certificates_check(struct api *a, const struct cluster *c,
                                 void (*report)(void *arg, const char *remedy, const char *problem), void *arg)
 {
     struct arena texts = {0};
-    struct json_doc *doc = json_doc_new();
-    struct map newest = {0}; /* user → its last request; a node abandons the earlier ones */
+    SCOPED_DOC struct json_doc *doc = json_doc_new();
+    SCOPED(map_release) struct map newest = {0}; /* user → its last request; a node abandons the earlier ones */
     const struct json_iterator all = list_requests(a, doc);
     for (struct json_iterator i = all; json_next(&i);) {
         const struct json *other = map_get(&newest, user_of(i.value));
@@ -91,6 +87,4 @@ void serving_certificates_check(struct api *a, const struct cluster *c,
                                 SLICE_ARGS(name_of(i.value)), SLICE_ARGS(user_of(i.value))));
     }
     arena_clear(&texts);
-    map_release(&newest);
-    json_doc_free(doc);
 }

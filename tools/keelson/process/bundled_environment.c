@@ -19,9 +19,9 @@ void bundled_environment_enter(void)
         return;
     const char *path = getenv("PATH");
     if (path == NULL || strstr(path, CARRIED_PROGRAMS) == NULL) {
-        char *longer = mem_printf("%s:/usr/sbin:/sbin:" CARRIED_PROGRAMS, path == NULL ? "/usr/bin:/bin" : path);
+        SCOPED_TEXT char *longer =
+            mem_printf("%s:/usr/sbin:/sbin:" CARRIED_PROGRAMS, path == NULL ? "/usr/bin:/bin" : path);
         (void)setenv("PATH", longer, 1);
-        mem_free(longer);
     }
     for (size_t i = 0; i < ARRAY_LEN(ca_bundles); i++)
         if (access(ca_bundles[i], R_OK) == 0)

@@ -65,18 +65,15 @@ const char *install_advice_for(struct slice os_release, const char *package, cha
 
 const char *install_advice(const char *package, char ret[INSTALL_ADVICE_MAX])
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (text_file_read("/etc/os-release", &text, NULL) != 0)
         (void)text_file_read("/usr/lib/os-release", &text, NULL); /* without either, the advice names no command */
     (void)install_advice_for(buf_slice(&text), package, ret);
-    buf_release(&text);
     return ret;
 }
 
 bool selinux_is_enforcing(void)
 {
-    struct buf text = {0};
-    const bool is = text_file_read("/sys/fs/selinux/enforce", &text, NULL) == 0 && text.size > 0 && text.data[0] == '1';
-    buf_release(&text);
-    return is;
+    SCOPED(buf_release) struct buf text = {0};
+    return text_file_read("/sys/fs/selinux/enforce", &text, NULL) == 0 && text.size > 0 && text.data[0] == '1';
 }

@@ -175,7 +175,7 @@ static bool starts_rollout(const struct json *was, const struct json *now)
 
 static void see_change(struct comparison *c, const struct json *was, const struct json *now)
 {
-    struct buf fields = {0};
+    SCOPED(buf_release) struct buf fields = {0};
     list_differences(json_get(was, "metadata"), json_get(now, "metadata"), &fields);
     list_differences(was, now, &fields);
 
@@ -184,7 +184,6 @@ static void see_change(struct comparison *c, const struct json *was, const struc
         report(c, !serves || !differs(json_get(was, "spec"), json_get(now, "spec")), fields.data, was);
     if (starts_rollout(was, now))
         note_rollout(c, was);
-    buf_release(&fields);
 }
 
 static void see_creation(struct comparison *c, const struct json *o)

@@ -89,7 +89,7 @@ static int read_resource(struct rehearsal *r, const struct json *resource, int64
     struct slice next = {0};
     int rv;
     do {
-        struct buf path = {0};
+        SCOPED(buf_release) struct buf path = {0};
         struct json *page = NULL;
         discovery_path(json_string_at(resource, "groupVersion"), json_string_at(resource, "name"), SLICE(""), &path);
         if (next.size > 0)
@@ -100,7 +100,6 @@ static int read_resource(struct rehearsal *r, const struct json *resource, int64
         rv = get(r, path.data, &page, reterr);
         take_page(r, resource, page, objects);
         next = json_string_at(page, "metadata.continue");
-        buf_release(&path);
     } while (rv == 0 && next.size > 0);
     return rv;
 }
@@ -118,7 +117,7 @@ static int read_all(struct rehearsal *r, int64_t revision, struct map *objects, 
 /* Sets *ret to the store's revision if the controllers are idle, and otherwise to 0. */
 static int poll_controllers(struct rehearsal *r, struct api *controllers, int64_t *ret, struct err *reterr)
 {
-    struct buf metrics = {0};
+    SCOPED(buf_release) struct buf metrics = {0};
     struct json *list = NULL;
     int rv = api_result(api_text(controllers, "/metrics", &metrics, reterr), reterr);
     if (rv == 0 && metrics.size > 0 && strstr(metrics.data, "\ncontrollers_idle 1\n") != NULL)
@@ -126,16 +125,15 @@ static int poll_controllers(struct rehearsal *r, struct api *controllers, int64_
 
     const struct slice revision = json_string_at(list, "metadata.resourceVersion");
     *ret = revision.size == 0 ? 0 : strtoll(revision.data, NULL, 10);
-    buf_release(&metrics);
     return rv;
 }
 
 /* One write may cause the next, so they must be idle twice at the same revision. */
 static int await_controllers(struct rehearsal *r, const struct cluster *c, int64_t *ret_revision, struct err *reterr)
 {
-    char *address =
+    SCOPED_TEXT char *address =
         mem_printf("127.0.0.1:%zu", (size_t)c->members[0].port_base + socket_range_of("controllers")->first);
-    struct api *controllers =
+    SCOPED_API struct api *controllers =
         api_open(&(struct api_options){.address = address, .plain = true, .timeout_ms = SETTLE_MS});
     const uint64_t deadline_ms = monotonic_ms() + SETTLE_MS;
     int64_t before = 0, now = 0;
@@ -149,8 +147,6 @@ static int await_controllers(struct rehearsal *r, const struct cluster *c, int64
     }
 
     *ret_revision = now;
-    api_close(controllers);
-    mem_free(address);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "wait for the controllers of the copy");
 }
 
@@ -171,27 +167,24 @@ static void note_extensions(struct findings *f, const struct map *objects)
 /* An older source enforces only some of today's rules. */
 static void note_strict_rules(struct rehearsal *r, unsigned minor)
 {
-    struct buf lines = {0};
+    SCOPED(buf_release) struct buf lines = {0};
     if (minor < KUBE_MINOR_NUMBER)
         review_objects(r->api, &lines);
 
     for (struct slice rest = buf_slice(&lines); rest.size > 0;) {
-        char *reason = mem_printf("strict rules apply to %.*s", (int)slice_find(rest, '\n'), rest.data);
+        SCOPED_TEXT char *reason = mem_printf("strict rules apply to %.*s", (int)slice_find(rest, '\n'), rest.data);
         findings_add(&r->findings, FINDING_CHANGED, reason, SLICE(""));
         (void)slice_cut(&rest, '\n');
-        mem_free(reason);
     }
-    buf_release(&lines);
 }
 
 static int conclude(const struct findings *f)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     findings_print(f, &text);
     (void)fputs(text.data, stdout);
     (void)fflush(stdout);
 
-    buf_release(&text);
     return findings_are_safe(f) ? 0 : REHEARSAL_UNSAFE;
 }
 
@@ -214,7 +207,7 @@ int rehearsal_begin(const struct source *s)
 
 static int compare(struct rehearsal *r, const struct source *s, const struct cluster *c, struct err *reterr)
 {
-    struct map before = {0}, after = {0};
+    SCOPED(map_release) struct map before = {0}, after = {0};
     int64_t settled = 0;
     int rv = find_resources(r, reterr);
     if (rv == 0)
@@ -229,8 +222,6 @@ static int compare(struct rehearsal *r, const struct source *s, const struct clu
         note_extensions(&r->findings, &before);
         note_strict_rules(r, s->minor);
     }
-    map_release(&before);
-    map_release(&after);
     return rv;
 }
 

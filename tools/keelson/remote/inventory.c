@@ -274,27 +274,25 @@ static void put_host(struct buf *out, const struct inventory_access *access, con
     buf_printf(out, "name=%s role=%s address=%s", h->name, has_both ? "master,node" : members[h->kind], h->address);
     put_networks(out, h->node, h->address);
 
-    struct buf ssh = {0};
+    SCOPED(buf_release) struct buf ssh = {0};
     if (h->is_self)
         buf_append_str(out, " self=yes");
     else
         inventory_ssh(access, h, &ssh);
     for (size_t at = 0; at < ssh.size; at += strlen(ssh.data + at) + 1)
         put(out, at == 0 ? " via=" : "+", slice_str(ssh.data + at));
-    buf_release(&ssh);
 }
 
 static void put_member(struct buf *out, const struct cluster *c, const struct inventory_access *access,
                        const struct inventory_host *h)
 {
-    struct buf directory = {0};
+    SCOPED(buf_release) struct buf directory = {0};
     inventory_directory(c, access, h, &directory);
 
     buf_append_str(out, " http=127.0.0.1:2381");
     if (strcmp(directory.data, KEELSON_STATE_DIR) == 0 || c->host.units)
         buf_append_str(out, " unit=keelson-raftstore.service");
     put_store(out, c, directory.data, members[h->kind]);
-    buf_release(&directory);
 }
 
 void inventory_print(const struct cluster *c, const struct inventory_access *access, const struct inventory *all,

@@ -40,7 +40,7 @@ int remote_hosts(const struct cluster *c, bool masters_suffice, struct json_doc 
     int rv = members_fetch(c, &masters, reterr);
     if (rv != 0)
         return rv;
-    struct api *a = cluster_admin(c, reterr);
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
     rv = a == NULL ? ERR_TLS : api_get(a, "/api/v1/nodes", d, &nodes, reterr);
     if (rv != 0 && masters_suffice) {
         (void)fprintf(stderr,
@@ -49,7 +49,6 @@ int remote_hosts(const struct cluster *c, bool masters_suffice, struct json_doc 
     }
     if (rv == 0)
         rv = inventory_of_hosts(c, &masters, json_get(nodes, "items"), d, ret, reterr);
-    api_close(a);
     return rv;
 }
 
@@ -58,12 +57,10 @@ int remote_hosts(const struct cluster *c, bool masters_suffice, struct json_doc 
 /* ssh joins its arguments into one line for the login shell. */
 static const char *quote(struct arena *memory, const char *word)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     unfinished_append(&text, word);
 
-    const char *quoted = word[0] == '\0' ? "''" : arena_strdup(memory, buf_slice(&text));
-    buf_release(&text);
-    return quoted;
+    return word[0] == '\0' ? "''" : arena_strdup(memory, buf_slice(&text));
 }
 
 /* sudo's PATH may lack the archive's programs. */
@@ -164,7 +161,7 @@ static int describe_exit(const struct remote_call *r, int status, struct slice e
 
 int remote_wait(struct remote_call *r, struct err *reterr)
 {
-    struct buf errors = {0};
+    SCOPED(buf_release) struct buf errors = {0};
     int status = 0, rv = 0;
     if (r->pid < 0)
         rv = err_set(reterr, r->failure.code, "%s", r->failure.message);
@@ -177,7 +174,6 @@ int remote_wait(struct remote_call *r, struct err *reterr)
     if (rv == 0 && status != 0)
         rv = describe_exit(r, status, without_last_break(buf_slice(&errors)), reterr);
 
-    buf_release(&errors);
     return rv;
 }
 
@@ -189,12 +185,11 @@ int remote_run(struct remote_call r, struct err *reterr)
 
 int remote_reach(const struct inventory_access *access, const struct inventory_host *h, struct err *reterr)
 {
-    struct buf output = {0};
+    SCOPED(buf_release) struct buf output = {0};
     struct err why;
     int rv = remote_run((struct remote_call){access, h, {"id", "-u"}, .output = &output}, &why);
     if (rv == 0 && !slice_is(remote_last_line(&output), "0"))
         rv = err_set(&why, ERR_PERMISSION, "the user's ID is %.*s", SLICE_ARGS(remote_last_line(&output)));
-    buf_release(&output);
 
     if (rv == 0)
         return 0;

@@ -73,7 +73,7 @@ static struct json *fact_to_json(const struct fact *f, const struct cluster *c, 
 
 void plan_print(const struct cluster *c, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = json_new_object(d), *members = json_new_array(d);
     json_set_int(d, all, "format", 1);
     for (const struct fact *f = facts; f < facts + ARRAY_LEN(facts); f++)
@@ -92,7 +92,6 @@ void plan_print(const struct cluster *c, struct buf *out)
     }
     json_set(d, all, "members", members);
     json_print_pretty(all, out);
-    json_doc_free(d);
 }
 
 /* --- parsing --- */
@@ -202,14 +201,13 @@ static int take_all(struct slice text, const struct json *all, struct cluster *c
 
 int plan_parse(struct slice text, struct cluster *c, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all;
     text = utf8_without_mark(text);
     *c = (struct cluster){0};
     int rv = parse_json(d, text, &all, reterr);
     if (rv == 0)
         rv = take_all(text, all, c, reterr);
-    json_doc_free(d);
     return rv == 0 ? 0 : ERR_CORRUPT;
 }
 
@@ -264,7 +262,7 @@ static enum json_type type_at(const char *path)
 static void warn_of(struct slice text, const char *path, const struct json *value, struct buf *out)
 {
     const bool is_inner = strncmp(path, INSTALLED, strlen(INSTALLED)) == 0;
-    char *other = is_inner ? mem_strdup(path + strlen(INSTALLED)) : mem_printf(INSTALLED "%s", path);
+    SCOPED_TEXT char *other = is_inner ? mem_strdup(path + strlen(INSTALLED)) : mem_printf(INSTALLED "%s", path);
     const struct setting *s = stored_setting(path);
     const enum json_type type = type_at(path);
     struct err why = {0};
@@ -282,14 +280,13 @@ static void warn_of(struct slice text, const char *path, const struct json *valu
         (void)setting_from_json(s, value, &(struct cluster){}, &why); /* plan_parse accepts some of these */
     if (why.code != 0)
         buf_printf(out, "line %u: %s %s\n", MAX(yaml_line_of(text, path), 1u), path, why.message);
-    mem_free(other);
 }
 
 void plan_warnings(struct slice text, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = NULL;
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     text = utf8_without_mark(text);
     (void)json_parse(d, text, &all, NULL); /* plan_parse reports that */
     if (json_duplicate(all, &path))
@@ -302,6 +299,4 @@ void plan_warnings(struct slice text, struct buf *out)
         buf_printf(&path, INSTALLED "%.*s", SLICE_ARGS(i.key));
         warn_of(text, path.data, i.value, out);
     }
-    buf_release(&path);
-    json_doc_free(d);
 }

@@ -32,9 +32,8 @@ void config_release(struct config *g)
 
 static int at_line(const struct config *g, const char *key, const char *below, struct err *reterr)
 {
-    char *path = mem_printf("%s.%s", key, below == NULL ? "" : below);
+    SCOPED_TEXT char *path = mem_printf("%s.%s", key, below == NULL ? "" : below);
     const unsigned line = MAX(yaml_line_of(buf_slice(&g->source), path), 1u);
-    mem_free(path);
     return err_wrap(reterr, ERR_BAD_REQUEST, "%s: line %u: %.*s", g->file, line, SHOWN_MAX, key);
 }
 
@@ -53,10 +52,9 @@ static int add_item(const struct setting *s, struct slice item, struct buf *out,
 {
     struct err why;
     if (setting_check_item(s, item, &why) != 0) {
-        struct buf quoted = {0};
+        SCOPED(buf_release) struct buf quoted = {0};
         json_print_string(slice_of(item.data, MIN(item.size, (size_t)SHOWN_MAX)), &quoted);
         (void)err_set(reterr, ERR_BAD_REQUEST, "%s %s", quoted.data, why.message);
-        buf_release(&quoted);
         return ERR_BAD_REQUEST;
     }
     if (setting_is_list(s))
@@ -85,13 +83,11 @@ static int add_scalar(const struct setting *s, struct slice key, const struct js
     if (json_type(value) == JSON_ARRAY || json_type(value) == JSON_OBJECT)
         return err_set(reterr, ERR_BAD_REQUEST,
                        "a single value is needed here: put text with {, [ or \": \" in quotes");
-    struct buf item = {0};
+    SCOPED(buf_release) struct buf item = {0};
     if (key.size > 0)
         buf_printf(&item, "%.*s=", SLICE_ARGS(key));
     buf_append_slice(&item, json_type(value) == JSON_STRING ? json_string(value) : SLICE(""));
-    const int rv = add_item(s, item.size == 0 ? SLICE("") : buf_slice(&item), out, reterr);
-    buf_release(&item);
-    return rv;
+    return add_item(s, item.size == 0 ? SLICE("") : buf_slice(&item), out, reterr);
 }
 
 static int add_member(const struct setting *s, const struct json_iterator *i, struct buf *out, struct err *reterr)
@@ -162,8 +158,8 @@ static int read_group(struct config *g, const char *prefix, const struct json *g
 {
     int rv = 0;
     for (struct json_iterator i = json_iterate(group); rv == 0 && json_next(&i);) {
-        char *key = mem_printf("%s%.*s", prefix, SLICE_ARGS(i.key)), *inner = mem_printf("%s.", key);
-        struct buf allowed = {0};
+        SCOPED_TEXT char *key = mem_printf("%s%.*s", prefix, SLICE_ARGS(i.key)), *inner = mem_printf("%s.", key);
+        SCOPED(buf_release) struct buf allowed = {0};
         keys_below(inner, &allowed);
         if (setting_find(key) != NULL) {
             rv = read_setting(g, setting_find(key), i.value, reterr);
@@ -177,9 +173,6 @@ static int read_group(struct config *g, const char *prefix, const struct json *g
             (void)err_set(reterr, ERR_BAD_REQUEST, "must be a map with the keys %s", allowed.data);
             rv = at_line(g, key, NULL, reterr);
         }
-        buf_release(&allowed);
-        mem_free(key);
-        mem_free(inner);
     }
     return rv;
 }
@@ -205,9 +198,9 @@ static int parse_yaml(const struct config *g, struct json_doc *d, struct json **
 
 int config_parse(struct config *g, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = NULL;
-    struct buf twice = {0};
+    SCOPED(buf_release) struct buf twice = {0};
     int rv = parse_yaml(g, d, &all, reterr);
     if (rv == 0 && json_type(all) != JSON_OBJECT && json_type(all) != JSON_NULL)
         rv = err_set(reterr, ERR_BAD_REQUEST,
@@ -220,8 +213,6 @@ int config_parse(struct config *g, struct err *reterr)
         rv = read_group(g, "", all, reterr);
     if (rv != 0 && all != NULL)
         yaml_hint(buf_slice(&g->source), reterr);
-    buf_release(&twice);
-    json_doc_free(d);
     return rv;
 }
 
@@ -303,7 +294,7 @@ static int check_ipv6(const struct config *g, const struct cluster *c, struct er
  * may still be opened to all addresses. */
 static void own_flags(const char *process, const char *arguments, struct buf *out)
 {
-    struct buf item = {0};
+    SCOPED(buf_release) struct buf item = {0};
     buf_printf(out, "%s", arguments);
 
     for (struct slice rest = slice_str(arguments); list_next(&rest, &item);) {
@@ -317,7 +308,6 @@ static void own_flags(const char *process, const char *arguments, struct buf *ou
         if (!slice_is(row.ours, "listen-http") || !list_has("0.0.0.0 :: 127.0.0.1", value))
             buf_printf(out, " --%.*s", SLICE_ARGS(row.ours));
     }
-    buf_release(&item);
 }
 
 /* Other hosts and keelson's commands rely on the values that keelson gives these flags. */
@@ -338,7 +328,7 @@ static int check_reserved_flags(const struct config *g, const struct setting *s,
         {"root data state", "dataDir"},
         {"listen listen-http listen-peer listen-client member-id cluster-id members join cleanup help", NULL},
     };
-    struct buf flag = {0}, given = {0};
+    SCOPED(buf_release) struct buf flag = {0}, given = {0};
     own_flags(s->restarts, config_value(g, s), &given);
     int rv = 0;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
@@ -347,8 +337,6 @@ static int check_reserved_flags(const struct config *g, const struct setting *s,
                 rv = refuse(g, s->key, reterr, "--%s is reserved for keelson%s%s%s", flag.data,
                             list_has_flag(config_value(g, s), flag.data) ? "" : ", also under Kubernetes' names for it",
                             rows[i].key == NULL ? "" : ": use the setting ", rows[i].key == NULL ? "" : rows[i].key);
-    buf_release(&flag);
-    buf_release(&given);
     return rv;
 }
 
@@ -375,27 +363,25 @@ static int check_apiserver(const struct config *g, const struct cluster *c, stru
 static bool agent_has_variable(const char *name)
 {
     glob_t found = {0};
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     (void)glob("/etc/systemd/system/keelson-nodeagent.service.d/*.conf", 0, NULL, &found); /* usually none */
     for (size_t i = 0; i < found.gl_pathc; i++)
         (void)text_file_read(found.gl_pathv[i], &text, NULL); /* systemd ignores an unreadable one, too */
     const bool has = getenv(name) != NULL || (text.size > 0 && strstr(text.data, name) != NULL);
     globfree(&found);
-    buf_release(&text);
     return has;
 }
 
 /* The agent itself checks the handlers of a CRI runtime, and those that a variable adds. */
 static int check_default_handler(const struct config *g, const struct cluster *c, struct err *reterr)
 {
-    struct buf item = {0};
+    SCOPED(buf_release) struct buf item = {0};
     const char *name = c->default_runtime_handler;
     bool is_known = *name == '\0' || list_has("crun runc", slice_str(name));
     for (struct slice rest = slice_str(c->runtime_handlers); !is_known && list_next(&rest, &item);) {
         struct slice entry = buf_slice(&item);
         is_known = slice_is(slice_cut(&entry, '='), name);
     }
-    buf_release(&item);
     if (is_known || list_has_flag(c->nodeagent_arguments, "container-runtime-endpoint") ||
         list_has_flag(c->nodeagent_arguments, "config") || agent_has_variable("KEELSON_CONTAINER_RUNTIME_ENDPOINT") ||
         agent_has_variable("KEELSON_KUBELET_CONFIG") || agent_has_variable("KEELSON_RUNTIME_HANDLERS"))
@@ -434,7 +420,7 @@ bool config_is_from_kubeadm(const struct cluster *c)
 /* Appends the flags that `after` lacks. An edit keeps at least half of the flags, or removes the only one. */
 static bool is_replaced(const char *before, const char *after, struct buf *out)
 {
-    struct buf item = {0};
+    SCOPED(buf_release) struct buf item = {0};
     unsigned kept = 0, dropped = 0;
     for (struct slice rest = slice_str(before); list_next(&rest, &item);) {
         if (item.data[0] != '-')
@@ -446,7 +432,6 @@ static bool is_replaced(const char *before, const char *after, struct buf *out)
         else
             buf_printf(out, "%s%s", dropped++ > 0 ? " " : "", item.data);
     }
-    buf_release(&item);
     return dropped > kept && (dropped > 1 || after[0] != '\0');
 }
 
@@ -498,9 +483,9 @@ static void put_scalar(struct slice text, struct buf *out)
 
 static void put_items(const struct setting *s, struct slice list, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *map = json_new_object(d);
-    struct buf item = {0};
+    SCOPED(buf_release) struct buf item = {0};
     if (list.size == 0)
         buf_append_str(out, s->type == SETTING_LIST ? " []" : " {}");
     while (list_next(&list, &item)) {
@@ -522,14 +507,12 @@ static void put_items(const struct setting *s, struct slice list, struct buf *ou
         buf_append_str(out, ": ");
         json_print(i.value, out);
     }
-    buf_release(&item);
-    json_doc_free(d);
 }
 
 void config_print(const struct cluster *c, struct buf *out)
 {
     struct slice last_group = {0};
-    struct buf value = {0};
+    SCOPED(buf_release) struct buf value = {0};
     for (const struct setting *s = settings; s->key != NULL; s++) {
         struct slice name = slice_str(s->key);
         const struct slice group = strchr(s->key, '.') == NULL ? SLICE("") : slice_cut(&name, '.');
@@ -547,5 +530,4 @@ void config_print(const struct cluster *c, struct buf *out)
             put_scalar(buf_slice(&value), out);
         buf_append_char(out, '\n');
     }
-    buf_release(&value);
 }

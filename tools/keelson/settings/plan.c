@@ -114,7 +114,7 @@ static void flag_ranges(struct process_plan *p, const char *name, const struct c
 static void extra_arguments(struct process_plan *p, const struct member *m, const char *list)
 {
     static const char place[] = "{master}";
-    struct buf word = {0};
+    SCOPED(buf_release) struct buf word = {0};
     for (struct slice rest = slice_str(list); p->argc < KEELSON_ARGS_MAX - 1 && list_next(&rest, &word);) {
         const char *at = strstr(word.data, place);
         if (at != NULL)
@@ -122,7 +122,6 @@ static void extra_arguments(struct process_plan *p, const struct member *m, cons
         else
             arg(p, "%s", word.data);
     }
-    buf_release(&word);
 }
 
 /* A text that is not set is not passed, so that the process's own default and environment apply. */

@@ -37,11 +37,10 @@ void list_append(struct buf *list, struct slice item)
 
 bool list_has(const char *list, struct slice item)
 {
-    struct buf one = {0};
+    SCOPED(buf_release) struct buf one = {0};
     bool has = false;
     for (struct slice rest = slice_str(list); !has && list_next(&rest, &one);)
         has = slice_equal(buf_slice(&one), item);
-    buf_release(&one);
     return has;
 }
 
@@ -65,11 +64,10 @@ bool list_has_flag(const char *arguments, const char *name) { return list_flag_v
 
 void list_join(const char *list, const char *separator, struct buf *out)
 {
-    struct buf item = {0};
+    SCOPED(buf_release) struct buf item = {0};
     const char *before = "";
     for (struct slice rest = slice_str(list); list_next(&rest, &item); before = separator)
         buf_printf(out, "%s%s", before, item.data);
-    buf_release(&item);
 }
 
 /* --- rules --- */
@@ -125,12 +123,10 @@ static bool is_domain(struct slice text) { return text.size == 0 || name_check_s
 
 static bool is_dns_name(struct slice text)
 {
-    char *lower = mem_slice_dup(text);
+    SCOPED_TEXT char *lower = mem_slice_dup(text);
     for (size_t i = 0; i < text.size; i++)
         lower[i] = (char)tolower((unsigned char)lower[i]);
-    const bool is = is_domain(slice_of(lower, text.size));
-    mem_free(lower);
-    return is;
+    return is_domain(slice_of(lower, text.size));
 }
 
 static bool is_address(struct slice text)
@@ -171,10 +167,8 @@ static bool is_audit_level(struct slice text)
 /* -1: it is no duration. */
 static int64_t seconds_of(struct slice text)
 {
-    char *copy = mem_slice_dup(text);
-    const int64_t s = text.size == 0 ? -1 : duration_parse_s(copy, UINT32_MAX);
-    mem_free(copy);
-    return s;
+    SCOPED_TEXT char *copy = mem_slice_dup(text);
+    return text.size == 0 ? -1 : duration_parse_s(copy, UINT32_MAX);
 }
 
 static bool is_certificate_time(struct slice text)
@@ -732,13 +726,12 @@ int setting_check_size(const struct setting *s, struct slice text, struct err *r
 
 int setting_check(const struct setting *s, struct slice text, struct err *reterr)
 {
-    struct buf item = {0};
+    SCOPED(buf_release) struct buf item = {0};
     size_t count = 0;
     int rv = setting_is_list(s) ? 0 : setting_check_item(s, text, reterr);
     for (struct slice rest = text; rv == 0 && setting_is_list(s) && list_next(&rest, &item);)
         rv = ++count > LIST_ITEMS_MAX ? err_set(reterr, ERR_BAD_REQUEST, "must have at most %d items", LIST_ITEMS_MAX)
                                       : setting_check_item(s, buf_slice(&item), reterr);
-    buf_release(&item);
     return rv == 0 ? setting_check_size(s, text, reterr) : rv;
 }
 
@@ -790,13 +783,10 @@ void setting_get(const struct setting *s, const struct cluster *c, struct buf *o
 
 bool setting_differs(const struct setting *s, const struct cluster *a, const struct cluster *b)
 {
-    struct buf one = {0}, other = {0};
+    SCOPED(buf_release) struct buf one = {0}, other = {0};
     setting_get(s, a, &one);
     setting_get(s, b, &other);
-    const bool differs = !slice_equal(buf_slice(&one), buf_slice(&other));
-    buf_release(&one);
-    buf_release(&other);
-    return differs;
+    return !slice_equal(buf_slice(&one), buf_slice(&other));
 }
 
 /* --- JSON --- */

@@ -24,9 +24,8 @@ int directory_sync(const char *path, struct err *reterr)
         return err_set_errno(reterr, errno, "read %s", path);
     int rv = 0;
     for (const struct dirent *entry; rv == 0 && (entry = readdir(directory)) != NULL;) {
-        char *file = mem_printf("%s/%s", path, entry->d_name);
+        SCOPED_TEXT char *file = mem_printf("%s/%s", path, entry->d_name);
         rv = file_sync(file, reterr); /* with "." and ".." */
-        mem_free(file);
     }
     (void)closedir(directory); /* only read */
     return rv;
@@ -36,12 +35,11 @@ int directories_make_for(const char *path, unsigned mode, struct err *reterr)
 {
     int rv = 0;
     for (const char *end = path; rv == 0 && *end != '\0' && (end = strchr(end + 1, '/')) != NULL;) {
-        char *directory = mem_printf("%.*s", (int)(end - path), path);
+        SCOPED_TEXT char *directory = mem_printf("%.*s", (int)(end - path), path);
         const bool is_new = access(directory, F_OK) != 0; /* an existing one may be on a read-only file system */
         rv = directory_make(directory, mode, reterr);
         if (rv == 0 && is_new)
             rv = file_sync_parent(directory, reterr);
-        mem_free(directory);
     }
     return rv;
 }

@@ -49,10 +49,9 @@ static void remove_at(int parent, const char *name, const char *path, unsigned d
     const int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     DIR *directory = fd < 0 ? NULL : fdopendir(fd);
     for (const struct dirent *e; directory != NULL && (e = readdir(directory)) != NULL;) {
-        char *below = mem_printf("%s/%s", path, e->d_name);
+        SCOPED_TEXT char *below = mem_printf("%s/%s", path, e->d_name);
         if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
             remove_at(fd, e->d_name, below, depth + 1);
-        mem_free(below);
     }
 
     if (fd >= 0)
@@ -89,9 +88,8 @@ int subdirectories_make(const struct cluster *c, struct err *reterr)
     static const char *const names[] = {"pki", "data", "pids", "logs"};
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(names); i++) {
-        char *path = mem_printf("%s/%s", c->directory, names[i]);
+        SCOPED_TEXT char *path = mem_printf("%s/%s", c->directory, names[i]);
         rv = directory_make(path, i == 0 ? 0700 : 0755, reterr);
-        mem_free(path);
     }
     return rv;
 }
@@ -99,10 +97,8 @@ int subdirectories_make(const struct cluster *c, struct err *reterr)
 static int write_named(const struct cluster *c, const char *name, struct slice content, unsigned mode,
                        struct err *reterr)
 {
-    char *path = mem_printf("%s/%s", c->directory, name);
-    int rv = file_write_durably(path, content, mode, reterr);
-    mem_free(path);
-    return rv;
+    SCOPED_TEXT char *path = mem_printf("%s/%s", c->directory, name);
+    return file_write_durably(path, content, mode, reterr);
 }
 
 int state_write(const struct cluster *c, const char *name, struct slice content, struct err *reterr)
@@ -117,35 +113,28 @@ int state_write_public(const struct cluster *c, const char *name, struct slice c
 
 bool state_read(const struct cluster *c, const char *name, struct buf *out)
 {
-    char *path = mem_printf("%s/%s", c->directory, name);
-    const bool found = text_file_read(path, out, NULL) == 0;
-    mem_free(path);
-    return found;
+    SCOPED_TEXT char *path = mem_printf("%s/%s", c->directory, name);
+    return text_file_read(path, out, NULL) == 0;
 }
 
 bool state_holds(const struct cluster *c, const char *name, struct slice content)
 {
-    struct buf text = {0};
-    const bool holds = state_read(c, name, &text) && slice_equal(buf_slice(&text), content);
-    buf_release(&text);
-    return holds;
+    SCOPED(buf_release) struct buf text = {0};
+    return state_read(c, name, &text) && slice_equal(buf_slice(&text), content);
 }
 
 struct json *state_read_json(const struct cluster *c, const char *name, struct json_doc *d)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct json *value;
     const bool is_valid = state_read(c, name, &text) && json_parse(d, buf_slice(&text), &value, NULL) == 0;
-    buf_release(&text);
     return is_valid ? value : NULL;
 }
 
 bool state_exists(const struct cluster *c, const char *name)
 {
-    char *path = mem_printf("%s/%s", c->directory, name);
-    const bool exists = access(path, F_OK) == 0;
-    mem_free(path);
-    return exists;
+    SCOPED_TEXT char *path = mem_printf("%s/%s", c->directory, name);
+    return access(path, F_OK) == 0;
 }
 
 bool path_is_absent(const char *path)
@@ -156,17 +145,14 @@ bool path_is_absent(const char *path)
 
 bool state_is_absent(const struct cluster *c, const char *name)
 {
-    char *path = mem_printf("%s/%s", c->directory, name);
-    const bool is = path_is_absent(path);
-    mem_free(path);
-    return is;
+    SCOPED_TEXT char *path = mem_printf("%s/%s", c->directory, name);
+    return path_is_absent(path);
 }
 
 void state_remove(const struct cluster *c, const char *name)
 {
-    char *path = mem_printf("%s/%s", c->directory, name);
+    SCOPED_TEXT char *path = mem_printf("%s/%s", c->directory, name);
     (void)unlink(path); /* it may not exist */
-    mem_free(path);
 }
 
 /* Retries, because the supervisor holds the lock briefly while it starts a process. */
@@ -182,7 +168,7 @@ static bool lock_soon(int fd)
 
 int cluster_lock(const char *directory, struct err *reterr)
 {
-    char *path = mem_printf("%s/.lock", directory);
+    SCOPED_TEXT char *path = mem_printf("%s/.lock", directory);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600), rv = 0;
     if (fd < 0)
         rv = err_set_errno(reterr, errno, "open %s", path);
@@ -191,15 +177,13 @@ int cluster_lock(const char *directory, struct err *reterr)
                      directory);
     if (fd >= 0 && rv != 0)
         (void)close(fd);
-    mem_free(path);
     return rv; /* the descriptor stays open, so the lock is held until this process exits */
 }
 
 int cluster_try_lock(const char *directory)
 {
-    char *path = mem_printf("%s/.lock", directory);
+    SCOPED_TEXT char *path = mem_printf("%s/.lock", directory);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    mem_free(path);
     if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0) {
         (void)close(fd);
         return -1;
@@ -227,10 +211,9 @@ static void restrict_to_owner(const struct cluster *c)
     static const char *const names[] = {"cluster.json", "logs", "pids"};
     for (size_t i = 0; i < (c->installed ? ARRAY_LEN(names) : 1); i++) {
         struct stat st;
-        char *path = mem_printf("%s/%s", c->directory, names[i]);
+        SCOPED_TEXT char *path = mem_printf("%s/%s", c->directory, names[i]);
         if (lstat(path, &st) == 0 && !S_ISLNK(st.st_mode) && (st.st_mode & (S_IRWXG | S_IRWXO)) != 0)
             (void)chmod(path, st.st_mode & S_IRWXU); /* a read-only file system must not stop the processes */
-        mem_free(path);
     }
 }
 
@@ -239,8 +222,8 @@ int cluster_load(const char *directory, struct cluster *ret, struct err *reterr)
     char absolute[4096];
     if (realpath(directory, absolute) == NULL)
         return no_cluster(directory, reterr);
-    char *path = mem_printf("%s/cluster.json", absolute);
-    struct buf text = {0};
+    SCOPED_TEXT char *path = mem_printf("%s/cluster.json", absolute);
+    SCOPED(buf_release) struct buf text = {0};
     int rv = access(path, F_OK) != 0 ? no_cluster(directory, reterr) : text_file_read(path, &text, reterr);
     if (rv == ERR_PERMISSION)
         (void)err_set(reterr, rv, "only its owner can read %s: run this as root", path);
@@ -253,38 +236,31 @@ int cluster_load(const char *directory, struct cluster *ret, struct err *reterr)
         ret->own_identities = cluster_has_identities(ret);
         restrict_to_owner(ret);
     }
-    buf_release(&text);
-    mem_free(path);
     return rv;
 }
 
 void cluster_warn(const struct cluster *c)
 {
-    char *path = mem_printf("%s/cluster.json", c->directory);
-    struct buf text = {0}, warnings = {0};
+    SCOPED_TEXT char *path = mem_printf("%s/cluster.json", c->directory);
+    SCOPED(buf_release) struct buf text = {0}, warnings = {0};
     if (text_file_read(path, &text, NULL) == 0)
         plan_warnings(buf_slice(&text), &warnings);
     for (struct slice rest = buf_slice(&warnings); rest.size > 0;) {
         const struct slice line = slice_cut(&rest, '\n');
         (void)fprintf(stderr, "keelson: warning: %s: %.*s\n", path, SLICE_ARGS(line));
     }
-    buf_release(&text);
-    buf_release(&warnings);
-    mem_free(path);
 }
 
 int cluster_save(const struct cluster *c, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     plan_print(c, &text);
-    const int rv = state_write(c, "cluster.json", buf_slice(&text), reterr);
-    buf_release(&text);
-    return rv;
+    return state_write(c, "cluster.json", buf_slice(&text), reterr);
 }
 
 int kubeconfig_make(const struct cluster *c, struct err *reterr)
 {
-    struct buf ca = {0}, cert = {0}, key = {0}, text = {0};
+    SCOPED(buf_release) struct buf ca = {0}, cert = {0}, key = {0}, text = {0};
     char endpoint[64];
     int rv = pki_read(c, "ca.crt", &ca, reterr);
     if (rv == 0)
@@ -297,10 +273,6 @@ int kubeconfig_make(const struct cluster *c, struct err *reterr)
                         &text);
         rv = state_write(c, "admin.kubeconfig", buf_slice(&text), reterr);
     }
-    buf_release(&ca);
-    buf_release(&cert);
-    buf_release(&key);
-    buf_release(&text);
     return rv;
 }
 
@@ -333,12 +305,10 @@ int pki_read(const struct cluster *c, const char *file, struct buf *out, struct 
 bool cluster_has_identities(const struct cluster *c)
 {
     /* For `keelson up`, checks the certificate that is issued last: that of the member before the load balancer. */
-    char *path = c->installed
-                     ? mem_printf("%s/pki/netproxy.crt", c->directory)
+    SCOPED_TEXT char *path =
+        c->installed ? mem_printf("%s/pki/netproxy.crt", c->directory)
                      : mem_printf("%s/pki/netproxy-%s.crt", c->directory, c->members[c->member_count - 2].name);
-    const bool has = access(path, F_OK) == 0;
-    mem_free(path);
-    return has;
+    return access(path, F_OK) == 0;
 }
 
 struct tls *cluster_identity(const struct cluster *c, const char *ca, const char *name, struct err *reterr)
@@ -423,13 +393,12 @@ int images_find(struct cluster *c, struct err *reterr)
 /* An API server's user reads it through a mount, past the private directory above. */
 int archive_directory_make(const struct cluster *c, struct err *reterr)
 {
-    char *backups = mem_printf("%s/backups", c->directory), *archive = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
+    SCOPED_TEXT char *backups = mem_printf("%s/backups", c->directory),
+                     *archive = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
     const mode_t mask = umask(022);
     int rv = directory_make(backups, 0700, reterr);
     if (rv == 0)
         rv = directory_make(archive, 0755, reterr);
     (void)umask(mask);
-    mem_free(backups);
-    mem_free(archive);
     return rv;
 }

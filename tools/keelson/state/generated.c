@@ -19,7 +19,7 @@ static int write_durably(char *path, struct slice text, struct err *reterr)
 
 static int first_encryption(const struct cluster *c, struct buf *out, struct err *reterr)
 {
-    struct buf secret = {0};
+    SCOPED(buf_release) struct buf secret = {0};
     uint8_t key[SHA256_SIZE];
     const int rv = pki_read(c, "service-account.key", &secret, reterr);
     if (rv == 0) {
@@ -32,7 +32,6 @@ static int first_encryption(const struct cluster *c, struct buf *out, struct err
         base64_append(out, slice_of(key, sizeof key));
         buf_append_str(out, "\"}]}}]}]}");
     }
-    buf_release(&secret);
     return rv;
 }
 
@@ -49,10 +48,10 @@ static void place_identity(struct json_doc *d, struct json *providers, bool firs
 
 static int write_encryption(const struct cluster *c, struct err *reterr)
 {
-    char *path = mem_printf(KEELSON_ENCRYPTION_FILE, c->directory);
-    struct json_doc *d = json_doc_new();
+    SCOPED_TEXT char *path = mem_printf(KEELSON_ENCRYPTION_FILE, c->directory);
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = NULL;
-    struct buf yaml = {0}, text = {0};
+    SCOPED(buf_release) struct buf yaml = {0}, text = {0};
     int rv = path_is_absent(path) ? first_encryption(c, &yaml, reterr) : text_file_read(path, &yaml, reterr);
     if (rv == 0 &&
         (yaml_to_json(buf_slice(&yaml), &text, reterr) != 0 || json_parse(d, buf_slice(&text), &all, reterr) != 0))
@@ -65,10 +64,6 @@ static int write_encryption(const struct cluster *c, struct err *reterr)
         json_print_pretty(all, &text);
         rv = write_durably(mem_strdup(path), buf_slice(&text), reterr);
     }
-    buf_release(&yaml);
-    buf_release(&text);
-    json_doc_free(d);
-    mem_free(path);
     return rv;
 }
 
@@ -94,7 +89,7 @@ static void print_audit_policy(const struct cluster *c, struct buf *out)
 
 static void print_registry(const struct cluster *c, const char *name, struct buf *out)
 {
-    struct buf item = {0};
+    SCOPED(buf_release) struct buf item = {0};
     buf_printf(out, "\n[[registry]]\nlocation = \"%s\"\ninsecure = %s\n", name,
                list_has(c->insecure_registries, slice_str(name)) ? "true" : "false");
     for (struct slice rest = slice_str(c->mirrors); list_next(&rest, &item);) {
@@ -107,13 +102,12 @@ static void print_registry(const struct cluster *c, const char *name, struct buf
                    is_plain || list_has(c->insecure_registries, host) ? "true" : "false",
                    is_plain ? "plain-http = true\n" : "");
     }
-    buf_release(&item);
 }
 
 /* See containers-registries.conf(5). The settings' rules allow no character that TOML would have to escape. */
 static void print_registries(const struct cluster *c, struct buf *out)
 {
-    struct buf all = {0}, item = {0}, done = {0};
+    SCOPED(buf_release) struct buf all = {0}, item = {0}, done = {0};
     buf_append_str(out, "# Written by keelson from the setting \"registries\".\n");
     buf_printf(&all, "%s %s", c->mirrors, c->insecure_registries);
     for (struct slice rest = buf_slice(&all); list_next(&rest, &item);) {
@@ -122,14 +116,11 @@ static void print_registries(const struct cluster *c, struct buf *out)
             print_registry(c, item.data, out);
         list_append(&done, slice_str(item.data));
     }
-    buf_release(&all);
-    buf_release(&item);
-    buf_release(&done);
 }
 
 int generated_write(const struct cluster *c, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int rv = cluster_has_master(c) && c->has_encryption_key ? write_encryption(c, reterr) : 0;
     if (rv == 0 && cluster_has_master(c) && audit_is_on(c)) {
         print_audit_policy(c, &text);
@@ -140,6 +131,5 @@ int generated_write(const struct cluster *c, struct err *reterr)
         print_registries(c, &text);
         rv = write_durably(mem_printf(KEELSON_REGISTRIES_FILE, c->directory), buf_slice(&text), reterr);
     }
-    buf_release(&text);
     return rv;
 }

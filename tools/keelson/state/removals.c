@@ -24,13 +24,12 @@ void removals_add(const struct cluster *c, enum removal_kind kind, const char *f
     va_end(arguments);
     (void)fprintf(stderr, "removed early: %s\n", text);
 
-    struct buf content = {0};
+    SCOPED(buf_release) struct buf content = {0};
     struct err why;
     (void)state_read(c, files[kind], &content); /* missing before the first removal */
     early_removals_add(&content, time(NULL), text);
     if (state_write(c, files[kind], buf_slice(&content), &why) != 0)
         (void)fprintf(stderr, "keelson status will not show that removal: %s\n", why.message);
-    buf_release(&content);
 }
 
 static void append_recent(const struct cluster *c, const char *file, struct json_doc *d, struct json *list)
@@ -49,9 +48,8 @@ struct json *removals_here(const struct cluster *c, struct json_doc *d)
         append_recent(c, files[i], d, list);
 
     for (size_t i = 0; i < c->member_count; i++) {
-        char *file = mem_printf("data/%s/" EARLY_REMOVALS_OF_NODE, c->members[i].name);
+        SCOPED_TEXT char *file = mem_printf("data/%s/" EARLY_REMOVALS_OF_NODE, c->members[i].name);
         append_recent(c, file, d, list);
-        mem_free(file);
     }
     return list;
 }

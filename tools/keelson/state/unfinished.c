@@ -19,35 +19,30 @@ bool unfinished_read(const struct cluster *c, struct buf *out)
 
 bool unfinished_is(const struct cluster *c, const char *command)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const bool found = unfinished_read(c, &text);
     struct slice rest = buf_slice(&text);
-    const bool is = found && slice_is(slice_cut(&rest, ' '), command);
-    buf_release(&text);
-    return is;
+    return found && slice_is(slice_cut(&rest, ' '), command);
 }
 
 int unfinished_refuse(const struct cluster *c, const char *command, struct err *reterr)
 {
-    struct buf text = {0};
-    const int rv = unfinished_read(c, &text) && !unfinished_is(c, command)
-                       ? err_set(reterr, ERR_CONFLICT,
-                                 "an earlier command has not finished on this host: run keelson %s first", text.data)
-                       : 0;
-    buf_release(&text);
-    return rv;
+    SCOPED(buf_release) struct buf text = {0};
+    return unfinished_read(c, &text) && !unfinished_is(c, command)
+               ? err_set(reterr, ERR_CONFLICT, "an earlier command has not finished on this host: run keelson %s first",
+                         text.data)
+               : 0;
 }
 
 void unfinished_changes(const struct cluster *c, void (*see)(void *arg, const char *arguments), void *arg)
 {
     static const char *const files[] = {UNFINISHED_UPGRADE, UNFINISHED_APPLY};
     for (size_t i = 0; i < ARRAY_LEN(files); i++) {
-        struct buf text = {0};
+        SCOPED(buf_release) struct buf text = {0};
         if (state_read(c, files[i], &text) && text.size > 0) {
             text.data[strcspn(text.data, "\n")] = '\0';
             see(arg, text.data);
         }
-        buf_release(&text);
     }
 }
 

@@ -22,7 +22,7 @@ struct store_delays store_delays_fetch(const struct members_state *s, const char
                                        unsigned timeout_ms)
 {
     struct api *a = api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = timeout_ms});
-    struct buf metrics = {0};
+    SCOPED(buf_release) struct buf metrics = {0};
     struct err why;
     (void)api_probe(a, "/metrics", &metrics, &why); /* the request for its status reports a silent member */
 
@@ -34,7 +34,6 @@ struct store_delays store_delays_fetch(const struct members_state *s, const char
         found.round_trip_ms[i] = number_after(&metrics, prefix);
     }
 
-    buf_release(&metrics);
     return found;
 }
 

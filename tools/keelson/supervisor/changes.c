@@ -74,11 +74,10 @@ static bool watch_directories(struct changes *w)
     static const char *const names[] = {".", "pids", "pki", "backups", "data", "data/balance", "data/node"};
     bool watches = w->inotify != NULL;
     for (size_t i = 0; watches && i < ARRAY_LEN(names); i++) {
-        char *path = mem_printf("%s/%s", w->c->directory, names[i]);
+        SCOPED_TEXT char *path = mem_printf("%s/%s", w->c->directory, names[i]);
         watches = inotify_add_watch(uv_fd_number(w->inotify), path,
                                     IN_CREATE | IN_DELETE | IN_MODIFY | IN_ATTRIB | IN_MOVE | IN_MOVE_SELF) >= 0 ||
                   (errno == ENOENT && i > 0);
-        mem_free(path);
     }
     return watches;
 }

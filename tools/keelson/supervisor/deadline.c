@@ -123,8 +123,7 @@ void deadline_report(struct deadline *d, const struct cluster *c)
     if (llabs(since_s - d->reported_since_s) <= ROUNDING_S)
         return;
 
-    char *cause = d->miss[0] != '\0' ? mem_strdup(d->miss) : mem_printf("%s is late", d->work->step);
+    SCOPED_TEXT char *cause = d->miss[0] != '\0' ? mem_strdup(d->miss) : mem_printf("%s is late", d->work->step);
     report_late_task(c, d->task, is_late ? cause : NULL, since_s);
     d->reported_since_s = since_s;
-    mem_free(cause);
 }

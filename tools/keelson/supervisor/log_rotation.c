@@ -20,10 +20,9 @@
 static void list_long_logs(const struct cluster *c, struct buf *out)
 {
     for (struct process_iterator i = plan_iterate(c, NULL); !c->host.units && plan_next(&i);) {
-        char *path = process_log_path(c, i.member, i.name);
+        SCOPED_TEXT char *path = process_log_path(c, i.member, i.name);
         if (file_stamp(path).size > LOG_BYTES_MAX)
             buf_append(out, path, strlen(path) + 1);
-        mem_free(path);
     }
 }
 
@@ -33,26 +32,22 @@ static int copy_end(int fd, const char *path, struct err *reterr)
     if (fstat(fd, &log) != 0)
         return err_set_errno(reterr, errno, "read %s", path);
 
-    struct buf text = {0};
-    char *copy = mem_printf("%s.1", path);
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *copy = mem_printf("%s.1", path);
     const int failure = lseek(fd, -(off_t)LOG_BYTES_MAX, SEEK_END) < 0 ? errno : fd_read_all(fd, LOG_BYTES_MAX, &text);
-    const int rv = failure != 0 ? err_set_errno(reterr, failure, "read %s", path)
-                                : file_write(copy, buf_slice(&text), log.st_mode & 0777, reterr);
-    mem_free(copy);
-    buf_release(&text);
-    return rv;
+    return failure != 0 ? err_set_errno(reterr, failure, "read %s", path)
+                        : file_write(copy, buf_slice(&text), log.st_mode & 0777, reterr);
 }
 
 /* Keeps the last copied lines, and those that the process has written during the copy. */
 static int drop_copied(int fd, const char *path, struct err *reterr)
 {
-    struct buf later = {0};
+    SCOPED(buf_release) struct buf later = {0};
     int failure = lseek(fd, -KEPT_BYTES, SEEK_CUR) < 0 ? errno : fd_read_all(fd, LOG_BYTES_MAX, &later);
     struct slice lines = buf_slice(&later);
     (void)slice_cut(&lines, '\n'); /* it lacks its beginning */
     if (failure == 0)
         failure = ftruncate(fd, 0) != 0 ? errno : fd_write_all(fd, lines);
-    buf_release(&later);
     return failure == 0 ? 0 : err_set_errno(reterr, failure, "empty %s", path);
 }
 
@@ -73,22 +68,19 @@ int64_t log_rotation_due_s(const struct cluster *c) { return c->host.units ? 0 :
 
 bool log_rotation_is_needed(const struct cluster *c)
 {
-    struct buf paths = {0};
+    SCOPED(buf_release) struct buf paths = {0};
     list_long_logs(c, &paths);
-    const bool is_needed = paths.size > 0;
-    buf_release(&paths);
-    return is_needed;
+    return paths.size > 0;
 }
 
 int log_rotation_run(const struct cluster *c, struct err *reterr)
 {
-    struct buf paths = {0};
+    SCOPED(buf_release) struct buf paths = {0};
     int rv = 0;
     list_long_logs(c, &paths);
     for (struct slice rest = buf_slice(&paths); rest.size > 0;) {
         const int status = rotate(slice_cut(&rest, '\0').data, reterr);
         rv = status != 0 ? status : rv;
     }
-    buf_release(&paths);
     return rv;
 }

@@ -40,7 +40,7 @@ static void *look_up(const struct map *map, char *key)
 struct undo_object *undo_graph_object(struct undo_graph *g, const char *resource, struct slice namespace,
                                       struct slice name)
 {
-    char *key = mem_printf("%s/%.*s/%.*s", resource, SLICE_ARGS(namespace), SLICE_ARGS(name));
+    SCOPED_TEXT char *key = mem_printf("%s/%.*s/%.*s", resource, SLICE_ARGS(namespace), SLICE_ARGS(name));
     struct undo_object *o = map_get(&g->by_name, slice_str(key));
     if (o == NULL) {
         o = arena_alloc(&g->memory, sizeof *o);
@@ -52,7 +52,6 @@ struct undo_object *undo_graph_object(struct undo_graph *g, const char *resource
         ARENA_GROW(&g->memory, g->objects, g->count, g->capacity, 64);
         g->objects[g->count++] = o;
     }
-    mem_free(key);
     return o;
 }
 
@@ -94,10 +93,8 @@ static struct undo_change change_of(const char *resource, const struct json *ite
 
 static bool changes_desired_state(const struct undo_change *c)
 {
-    struct json_doc *d = json_doc_new();
-    const bool does = !object_is_equal(object_desired_state(d, c->object), object_desired_state(d, c->previous));
-    json_doc_free(d);
-    return does;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    return !object_is_equal(object_desired_state(d, c->object), object_desired_state(d, c->previous));
 }
 
 /* Without the status subresource, the API server takes a controller's write for a user's. */
@@ -175,7 +172,7 @@ const struct json *undo_last_version(const struct undo_object *o)
 
 void undo_graph_add_report(struct undo_graph *g, struct slice text)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *report = NULL;
     (void)json_parse(d, text, &report, NULL); /* not every host has one */
 
@@ -187,7 +184,6 @@ void undo_graph_add_report(struct undo_graph *g, struct slice text)
         rest = slice_from(rest, strlen(EARLY_REMOVAL_OF_VOLUME));
         (void)map_put(&g->removed, slice_cut(&rest, ','), g);
     }
-    json_doc_free(d);
 }
 
 /* --- states --- */

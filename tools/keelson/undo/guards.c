@@ -75,7 +75,7 @@ static bool may_be_served(const struct undo_plan *p, const struct undo_object *o
 /* Adds namespace → struct undo_object. */
 static void find_held_namespaces(struct undo_plan *p, struct map *held)
 {
-    struct map with_rules = {0};
+    SCOPED(map_release) struct map with_rules = {0};
     UNDO_EACH (o, p->graph)
         if (undo_has_rules(o) && (undo_is_present(o) || undo_is_due(p, o)))
             (void)map_put(&with_rules, slice_str(o->namespace), o);
@@ -83,7 +83,6 @@ static void find_held_namespaces(struct undo_plan *p, struct map *held)
     UNDO_EACH (o, p->graph)
         if (o->step.hold != HOLD_NONE && (changes_guard(o) || o->step.awaits_guard) && may_be_served(p, o, &with_rules))
             (void)map_put(held, slice_str(o->namespace), o);
-    map_release(&with_rules);
 }
 
 /* A webhook or an APIService waits with its server, because it would fail requests without it. */

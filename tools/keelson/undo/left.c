@@ -178,11 +178,11 @@ static bool names(const struct undo_object *o, const struct json *v, const struc
 
         for (int n = 0; n < 2; n++) {
             const char *place = n == 0 ? o->namespace : "";
-            char *key = mem_printf("%s/%s", ends_in(field, "name") ? place : "*", json_string(i.value).data);
+            SCOPED_TEXT char *key =
+                mem_printf("%s/%s", ends_in(field, "name") ? place : "*", json_string(i.value).data);
             does |= known != NULL && map_get(known, slice_str(key)) != NULL;
             if (out != NULL)
                 (void)map_put(out, slice_str(key), out);
-            mem_free(key);
         }
     }
     return does;
@@ -407,7 +407,7 @@ int undo_find_related(struct undo_session *s, struct err *reterr)
 {
     struct undo_graph *g = &s->graph;
     const bool is_one_change = s->options->since == NULL;
-    struct map followers = {0}, authors = {0};
+    SCOPED(map_release) struct map followers = {0}, authors = {0};
     UNDO_EACH (o, g) {
         find_stuck(s, o);
         const struct undo_change *first = undo_first_undone(o), *last = first; /* the last that is no reaction */
@@ -428,8 +428,6 @@ int undo_find_related(struct undo_session *s, struct err *reterr)
     int rv = search(s, &followers, true, reterr);
     if (rv == 0)
         rv = search(s, &authors, false, reterr);
-    map_release(&followers);
-    map_release(&authors);
     return rv;
 }
 

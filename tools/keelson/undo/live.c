@@ -38,11 +38,11 @@ static int list_collection(struct undo_session *s, const struct json *resource, 
     struct slice next = SLICE("");
     int status;
     do {
-        struct buf path = {0};
+        SCOPED(buf_release) struct buf path = {0};
         discovery_path(json_string_at(resource, "groupVersion"), name, slice_str(namespace), &path);
         kube_path_append(&path, "?limit=500&continue=%.*s", SLICE_ARGS(next));
 
-        struct json_doc *d = json_doc_new();
+        SCOPED_DOC struct json_doc *d = json_doc_new();
         struct undo_request r = {.method = "GET",
                                  .path = path.data,
                                  .wants_metadata = !list_has(LISTED_IN_WHOLE, name),
@@ -57,8 +57,6 @@ static int list_collection(struct undo_session *s, const struct json *resource, 
         next = arena_slice(&s->graph.memory, json_string_at(r.response, "metadata.continue"));
         if (next.size > 0 && s->graph.count > OBJECTS_MAX)
             status = err_set(why, ERR_TOO_LARGE, "there are more than %d objects", OBJECTS_MAX);
-        buf_release(&path);
-        json_doc_free(d);
     } while (status == 200 && next.size > 0);
     return status;
 }
@@ -164,12 +162,11 @@ int undo_list_surroundings(struct undo_session *s, struct err *reterr)
     if (rv != 0)
         return rv;
 
-    struct map places = {0};
+    SCOPED(map_release) struct map places = {0};
     collect_places(&s->graph, &places);
     list_places(s, &all, &places);
     if (places.size > 0)
         note_unserved(s, &all);
-    map_release(&places);
     return s->is_interrupted ? err_set(reterr, ERR_CANCELED, "interrupted") : 0;
 }
 

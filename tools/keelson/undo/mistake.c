@@ -278,9 +278,8 @@ static bool is_scaled_away(const struct undo_graph *g, const struct undo_object 
         return true;
 
     const struct undo_object *set = undo_graph_statefulset(g, claim);
-    char *name = mem_printf("%s-%" PRId64, set->name, statefulset_claim_ordinal(set->live, claim->name));
+    SCOPED_TEXT char *name = mem_printf("%s-%" PRId64, set->name, statefulset_claim_ordinal(set->live, claim->name));
     const struct undo_object *pod = undo_graph_find(g, "pods", claim->namespace, slice_str(name));
-    mem_free(name);
     return undo_is_present(pod) && statefulset_deletes_claims(set->live, "whenScaled") &&
            !workload_mounts(set->live, claim->name);
 }

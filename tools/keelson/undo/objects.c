@@ -310,11 +310,10 @@ int64_t statefulset_claim_ordinal(const struct json *set, const char *claim)
 {
     int64_t ordinal = -1;
     for (struct json_iterator i = json_iterate(json_at(set, "spec.volumeClaimTemplates")); json_next(&i);) {
-        char *prefix = mem_printf("%.*s-%.*s-", SLICE_ARGS(json_string_at(i.value, "metadata.name")),
-                                  SLICE_ARGS(json_string_at(set, "metadata.name")));
+        SCOPED_TEXT char *prefix = mem_printf("%.*s-%.*s-", SLICE_ARGS(json_string_at(i.value, "metadata.name")),
+                                              SLICE_ARGS(json_string_at(set, "metadata.name")));
         if (ordinal < 0 && slice_has_prefix(slice_str(claim), slice_str(prefix)))
             ordinal = decimal_parse(slice_str(claim + strlen(prefix)), INT32_MAX);
-        mem_free(prefix);
     }
     return ordinal;
 }
@@ -412,7 +411,7 @@ struct json *object_outline(struct json_doc *d, const struct json *object)
     if (object == NULL)
         return NULL;
 
-    struct json_doc *scratch = json_doc_new();
+    SCOPED_DOC struct json_doc *scratch = json_doc_new();
     struct json *outline = json_share(scratch, object);
     object_remove(outline, "data");
     object_remove(json_get(outline, "metadata"), "managedFields");
@@ -421,7 +420,6 @@ struct json *object_outline(struct json_doc *d, const struct json *object)
         object_remove(outline, "status");
 
     outline = json_copy(d, outline);
-    json_doc_free(scratch);
     return outline;
 }
 

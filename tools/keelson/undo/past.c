@@ -80,7 +80,7 @@ static void add_places(struct undo_graph *g, struct map *places, const struct un
 
 static void select_places(struct undo_graph *g, struct buf *out)
 {
-    struct map places = {0};
+    SCOPED(map_release) struct map places = {0};
     UNDO_EACH (o, g)
         UNDO_EACH_CHANGE (c, o)
             if (c->cause != 0)
@@ -91,7 +91,6 @@ static void select_places(struct undo_graph *g, struct buf *out)
         buf_printf(out, "%s%s", out->size > 0 ? "," : "", e->key);
     if (places.size > PLACES_MAX)
         buf_append_str(out, selector(g, "", "*", ""));
-    map_release(&places);
 }
 
 /* --- changes --- */
@@ -144,7 +143,7 @@ static int read_changes(struct undo_session *s, struct query *q, struct undo_gra
     const char *since = undo_time(&s->graph, q->since_ms, 3);
     int rv = 0;
     for (bool more = true; rv == 0 && more && q->after < q->until;) {
-        struct json_doc *d = json_doc_new();
+        SCOPED_DOC struct json_doc *d = json_doc_new();
         struct json *page;
         char *query = kube_path("?select=%s&user=%s&after=%s&since=%s&owners=%.*s&predecessor=%s", q->select, q->user,
                                 UNDO_NUMBER(&s->plan, q->after), since, SLICE_ARGS(q->owners),
@@ -162,7 +161,6 @@ static int read_changes(struct undo_session *s, struct query *q, struct undo_gra
 
         more = json_bool_at(page, "more", false) && json_int_at(page, "revision", 0) > q->after;
         q->after = MAX(q->after, json_int_at(page, "revision", 0));
-        json_doc_free(d);
 
         if (rv == 0 && g != NULL && g->change_count > UNDO_CHANGES_MAX)
             rv = err_set(reterr, ERR_TOO_LARGE,
@@ -349,7 +347,7 @@ static int read_state(struct undo_session *s, const struct undo_object *o, int64
     do {
         char *query = kube_path("?select=%s&at=%s&from=%.*s", selector(&s->graph, o->resource, o->namespace, ""),
                                 UNDO_NUMBER(&s->plan, revision), SLICE_ARGS(from));
-        struct json_doc *d = json_doc_new();
+        SCOPED_DOC struct json_doc *d = json_doc_new();
         struct json *page;
         rv = get_page(s, query, d, &page, reterr);
         for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);) {
@@ -364,7 +362,6 @@ static int read_state(struct undo_session *s, const struct undo_object *o, int64
 
         state->is_complete = rv == 0;
         from = arena_slice(&s->graph.memory, json_string_at(page, "next"));
-        json_doc_free(d);
     } while (rv == 0 && from.size > 0);
     if (rv != ERR_UNAVAILABLE)
         return rv;

@@ -316,15 +316,13 @@ static struct json *fields_of(struct json_doc *d, const struct json *object)
 /* A change and a step write the same field if their order matters. */
 static bool collides(const struct undo_object *o, const struct json *from, const struct json *to)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *step_last = fields_of(d, o->live), *change_last = fields_of(d, o->step.target);
     object_revert(d, step_last, fields_of(d, to), fields_of(d, from));
     object_revert(d, step_last, change_last, fields_of(d, o->live));
     object_revert(d, change_last, fields_of(d, to), fields_of(d, from));
 
-    const bool does = !json_equal(step_last, change_last);
-    json_doc_free(d);
-    return does;
+    return !json_equal(step_last, change_last);
 }
 
 /* A mix of two users' fields can delete data or open a path, so such an object counts as one field. The

@@ -48,7 +48,7 @@ static void link_dependents(struct undo_plan *p)
 static void take_dependents(struct undo_graph *g, struct undo_object *o)
 {
     struct undo_list *takes = &o->step.takes;
-    struct map seen = {0};
+    SCOPED(map_release) struct map seen = {0};
     (void)map_put(&seen, object_uid(o->live), o);
 
     takes->count = 0;
@@ -58,7 +58,6 @@ static void take_dependents(struct undo_graph *g, struct undo_object *o)
             if (map_put(&seen, object_uid(next->items[i]->live), o) == NULL)
                 undo_list_add(g, takes, next->items[i]);
     }
-    map_release(&seen);
 }
 
 static void take_scaled_claims(struct undo_graph *g, struct undo_object *set)

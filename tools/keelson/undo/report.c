@@ -40,7 +40,7 @@ static bool print_changes(const struct undo_object *o, const struct json *from, 
                           struct buf *out)
 {
     static const char *const paths[] = {"data", "metadata.annotations"};
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *old = object_comparable(d, from), *new = object_comparable(d, to);
     for (size_t i = 0; undo_is(o, "secrets") && i < ARRAY_LEN(paths); i++) {
         const struct json *plain = json_copy(d, json_at(old, paths[i]));
@@ -58,7 +58,6 @@ static bool print_changes(const struct undo_object *o, const struct json *from, 
 
     buf_release(&texts[0]);
     buf_release(&texts[1]);
-    json_doc_free(d);
     return differ;
 }
 

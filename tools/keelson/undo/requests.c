@@ -127,7 +127,7 @@ int undo_send_for(struct undo_session *s, const struct undo_object *o, struct un
     const bool is_write = strcmp(r->method, "GET") != 0;
     ASSERT(IMPLIES(is_write && s->options->dry_run, r->is_dry_run));
 
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     discovery_path(slice_str(o->version), slice_str(o->resource), slice_str(o->namespace), &path);
     if (strcmp(r->method, "POST") != 0)
         kube_path_append(&path, "/%s", o->name);
@@ -137,7 +137,6 @@ int undo_send_for(struct undo_session *s, const struct undo_object *o, struct un
     r->path = path.data;
     const int status = undo_send(s, r, d);
     r->path = NULL;
-    buf_release(&path);
 
     if (is_write && status >= 300 && json_string_at(r->response, "message").size > 0)
         (void)err_set(&r->why, r->why.code, "%s", json_string_at(r->response, "message").data);
@@ -149,7 +148,7 @@ int undo_get(struct undo_session *s, struct undo_object *o, struct err *reterr)
 {
     struct undo_graph *g = &s->graph;
     struct undo_request r = {.method = "GET"};
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const int status = undo_send_for(s, o, &r, d);
 
     o->unavailable = NULL;
@@ -161,7 +160,6 @@ int undo_get(struct undo_session *s, struct undo_object *o, struct err *reterr)
         undo_graph_set_live(g, o, json_copy(g->doc, r.response));
 
     o->is_whole |= o->unavailable == NULL;
-    json_doc_free(d);
     return status < 0 ? err_set(reterr, status, "%s", r.why.message) : 0;
 }
 

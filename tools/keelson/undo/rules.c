@@ -71,7 +71,7 @@ static bool add_paths(struct map *keys, const struct json *ingress)
     static const char *const annotations[] = {"kubernetes.io/ingress.class", NGINX_PREFIX "server-alias",
                                               NGINX_PREFIX "use-regex", NGINX_PREFIX "canary"};
     const size_t known = keys->size;
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     const bool rewrites = json_get(all_annotations(ingress), NGINX_PREFIX "rewrite-target") != NULL;
     buf_printf(&key, "%d %.*s", rewrites, SLICE_ARGS(json_string_at(ingress, "spec.ingressClassName")));
     for (size_t i = 0; i < ARRAY_LEN(annotations); i++)
@@ -93,17 +93,14 @@ static bool add_paths(struct map *keys, const struct json *ingress)
             (void)map_put(keys, buf_slice(&key), keys);
         }
     }
-    buf_release(&key);
     return keys->size > known;
 }
 
 static bool has_extra_paths(const struct json *a, const struct json *b)
 {
-    struct map keys = {0};
+    SCOPED(map_release) struct map keys = {0};
     (void)add_paths(&keys, b);
-    const bool has_extra = add_paths(&keys, a);
-    map_release(&keys);
-    return has_extra;
+    return add_paths(&keys, a);
 }
 
 /* A wider rule may have a weaker guard, so it comes later and goes earlier. A guard that changes waits for those that

@@ -147,14 +147,13 @@ static int64_t find_suspension(const struct undo_session *s)
 /* What is left is printed before a question, and with the result. */
 static struct undo_tally print(struct undo_session *s, bool is_result)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct undo_tally t = is_result ? undo_print_differences(&s->plan, &text) : undo_print_plan(&s->plan, &text);
     t.differences += s->left_count;
     if (is_result || !s->options->yes || s->options->dry_run)
         buf_append_slice(&text, buf_slice(&s->left));
     if (text.size > 0)
         undo_say(s, "%.*s", (int)text.size - 1, text.data);
-    buf_release(&text);
     return t;
 }
 

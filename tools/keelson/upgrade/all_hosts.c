@@ -117,13 +117,12 @@ static void add_target(struct upgrade *u, const struct inventory_host *h)
         return;
     }
 
-    struct buf directory = {0};
+    SCOPED(buf_release) struct buf directory = {0};
     inventory_directory(u->c, &u->o->access, h, &directory);
     u->targets[u->count++] = (struct target){.host = h,
                                              .directory = arena_strdup(&u->memory, buf_slice(&directory)),
                                              .begun = arena_printf(&u->memory, PROGRESS "/%s.begun", h->name),
                                              .done = arena_printf(&u->memory, PROGRESS "/%s.done", h->name)};
-    buf_release(&directory);
 }
 
 static int choose_targets(struct upgrade *u, struct err *reterr)
@@ -210,9 +209,8 @@ static int check_health(const struct upgrade *u, const struct target *t, struct 
 /* A master would find this only after its package is installed. */
 static int check_admission(const struct upgrade *u, struct err *reterr)
 {
-    struct api *a = cluster_admin(u->c, reterr);
+    SCOPED_API struct api *a = cluster_admin(u->c, reterr);
     const int rv = a == NULL ? ERR_TLS : permissions_try(a, reterr);
-    api_close(a);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "nothing was changed");
 }
 

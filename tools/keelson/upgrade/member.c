@@ -46,12 +46,10 @@ static unsigned facts(const struct procedure *p)
 /* 0 if the program does not run. */
 static unsigned formats_read_by(const char *programs)
 {
-    char *program = mem_printf("%s/raftstore", programs);
-    struct buf text = {0};
+    SCOPED_TEXT char *program = mem_printf("%s/raftstore", programs);
+    SCOPED(buf_release) struct buf text = {0};
     const unsigned long read =
         host_output(&text, NULL, program, "--formats", NULL) == 0 ? strtoul(text.data, NULL, 10) : 0;
-    buf_release(&text);
-    mem_free(program);
     return (unsigned)read;
 }
 
@@ -98,10 +96,8 @@ static int publish_permissions(struct restart *r, struct err *reterr)
 
 static int note(struct restart *r, struct err *reterr)
 {
-    char *record = mem_printf("upgrade\n%s", r->m->name);
-    const int rv = state_write(r->c, UNFINISHED_UPGRADE, slice_str(record), reterr);
-    mem_free(record);
-    return rv;
+    SCOPED_TEXT char *record = mem_printf("upgrade\n%s", r->m->name);
+    return state_write(r->c, UNFINISHED_UPGRADE, slice_str(record), reterr);
 }
 
 /* --- a local cluster --- */
@@ -139,9 +135,8 @@ static int drain(struct restart *r, struct err *reterr)
 
 static void undrain(struct restart *r)
 {
-    char *path = mem_printf(KEELSON_DRAINING_FILE, r->c->directory);
+    SCOPED_TEXT char *path = mem_printf(KEELSON_DRAINING_FILE, r->c->directory);
     (void)unlink(path); /* it may not exist */
-    mem_free(path);
 }
 
 /* --- both --- */
@@ -182,10 +177,8 @@ static int start(struct restart *r, struct err *reterr)
         return r->m != NULL && r->m->kind == MEMBER_NODE ? install_start(r->c, reterr)
                                                          : install_start_processes(r->c, reterr);
 
-    char *program = mem_printf("%s/keelson", r->c->programs);
-    const int rv = host_run(reterr, program, "start", r->m->name, "--dir", r->c->directory, NULL);
-    mem_free(program);
-    return rv;
+    SCOPED_TEXT char *program = mem_printf("%s/keelson", r->c->programs);
+    return host_run(reterr, program, "start", r->m->name, "--dir", r->c->directory, NULL);
 }
 
 static int act(struct procedure *p, const struct phase_step *step, struct err *reterr)

@@ -14,7 +14,7 @@
 /* Its first entry is keelson-VERSION-linux-ARCHITECTURE/. */
 static bool read_archive(struct package *p)
 {
-    struct buf names = {0};
+    SCOPED(buf_release) struct buf names = {0};
     const bool is_listed = host_output(&names, NULL, "tar", "-tzf", p->file, NULL) == 0 && names.size > 0;
     char *system = is_listed ? strstr(names.data, "-linux-") : NULL;
     if (system != NULL)
@@ -23,7 +23,6 @@ static bool read_archive(struct package *p)
     const bool is =
         system != NULL && sscanf(names.data, "keelson-%63s linux-%15[a-z0-9]", p->version, p->architecture) == 2;
     (void)snprintf(p->format, sizeof p->format, "archive");
-    buf_release(&names);
     return is;
 }
 
@@ -49,19 +48,19 @@ int package_read(const char *file, struct package *ret, struct err *reterr)
     if (!read_archive(&p) && !read_deb(&p))
         return err_set(reterr, ERR_BAD_REQUEST, "--package %s: not a package or tarball of keelson", file);
 
-    struct buf sum = {0};
+    SCOPED(buf_release) struct buf sum = {0};
     const int rv = host_output(&sum, reterr, "sha256sum", "--zero", "--", file, NULL);
     if (rv == 0) {
         (void)snprintf(p.sha256, sizeof p.sha256, "%.64s", sum.data);
         *ret = p;
     }
-    buf_release(&sum);
     return rv;
 }
 
 int package_unpack(const struct package *p, const char *directory, struct err *reterr)
 {
-    char *prefix = mem_printf("%s/usr", directory), *probe = mem_printf("%s/" PACKAGE_PROGRAMS "/apiserver", directory);
+    SCOPED_TEXT char *prefix = mem_printf("%s/usr", directory),
+                     *probe = mem_printf("%s/" PACKAGE_PROGRAMS "/apiserver", directory);
     int rv = directory_make(prefix, 0700, reterr);
     if (rv == 0 && strcmp(p->format, "deb") == 0)
         rv = host_run(reterr, "dpkg-deb", "--extract", "--", p->file, directory, NULL);
@@ -70,8 +69,6 @@ int package_unpack(const struct package *p, const char *directory, struct err *r
     if (rv == 0)
         rv = host_run(reterr, probe, "--help", NULL);
 
-    mem_free(probe);
-    mem_free(prefix);
     return rv;
 }
 
@@ -131,29 +128,27 @@ static const char install_script[] =
 static int run_script(struct remote_call on, const char *directory, const char *path, const char *sum,
                       struct err *reterr)
 {
-    char *lock = mem_printf("%s/pids/upgrade.lock", directory);
+    SCOPED_TEXT char *lock = mem_printf("%s/pids/upgrade.lock", directory);
     const struct remote_call call = {
         on.access, on.host,
         .argv = {"setsid", "-w", "flock", "-o", lock, "sh", "-c", install_script, "sh", directory, path, sum}};
 
     const int rv = remote_run(call, reterr);
-    mem_free(lock);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "%s has failed, or its connection was lost", on.host->name);
 }
 
 static void fetch_log(struct remote_call on, const char *directory, struct buf *out)
 {
-    char *log = mem_printf("%s/pids/upgrade.log", directory);
+    SCOPED_TEXT char *log = mem_printf("%s/pids/upgrade.log", directory);
     const struct remote_call call = {on.access, on.host, {"tail", "-n", "20", log}, .output = out};
 
     (void)remote_run(call, NULL); /* it only explains an error */
-    mem_free(log);
 }
 
 int package_install(const struct package *p, struct remote_call on, const char *directory, struct buf *log,
                     struct err *reterr)
 {
-    char *path = p == NULL ? NULL : mem_printf(STAGING "/%s.%s", on.host->name, p->format);
+    SCOPED_TEXT char *path = p == NULL ? NULL : mem_printf(STAGING "/%s.%s", on.host->name, p->format);
     int rv = p == NULL ? 0 : send_package(p, on, path, reterr);
 
     if (rv == 0) {
@@ -161,6 +156,5 @@ int package_install(const struct package *p, struct remote_call on, const char *
         if (rv == ERR_IO)
             fetch_log(on, directory, log);
     }
-    mem_free(path);
     return rv;
 }

@@ -93,14 +93,13 @@ static bool is_stale(const struct cluster *c, const struct cluster *wanted, cons
 /* A restart takes the installed programs, and the node agent starts no pods beside the netproxy of an older release. */
 void reconfigure_processes(const struct cluster *c, const struct cluster *wanted, struct buf *out)
 {
-    struct buf pending = {0};
+    SCOPED(buf_release) struct buf pending = {0};
     (void)state_read(c, PENDING_FILE, &pending); /* it exists only after an interruption */
     for (const struct process *p = processes; p < processes + ARRAY_LEN(processes); p++)
         if (is_stale(c, wanted, &pending, p->name) ||
             (strcmp(p->name, "netproxy") == 0 && is_stale(c, wanted, &pending, "nodeagent") &&
              reconfigure_runs_other_release(c, p->name)))
             list_append(out, slice_str(p->name));
-    buf_release(&pending);
 }
 
 /* Returns the HTTP status of its /readyz, or an error. */
@@ -218,11 +217,9 @@ static int update_objects(const struct cluster *from, const struct cluster *to, 
 
 int reconfigure_save(const struct cluster *c, const char *name, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     plan_print(c, &text);
-    const int rv = state_write(c, name, buf_slice(&text), reterr);
-    buf_release(&text);
-    return rv;
+    return state_write(c, name, buf_slice(&text), reterr);
 }
 
 bool reconfigure_load(struct cluster *c, const char *name)

@@ -118,15 +118,13 @@ static int await_masters(struct rollout *r, struct err *reterr)
 static bool needs_publishing(const struct cluster *wanted, const struct cluster_settings *published, struct json_doc *d)
 {
     struct json *own = json_new_object(d);
-    struct buf unused = {0};
+    SCOPED(buf_release) struct buf unused = {0};
     struct err why;
     shared_settings_print(wanted, d, own);
     json_set_int(d, own, "generation", published->generation);
-    const bool needs = published->settings == NULL || !json_equal(own, published->settings) ||
-                       published->generation < wanted->host.generation ||
-                       find_pending(wanted, published, false, &unused, &why) == ERR_INVALID;
-    buf_release(&unused);
-    return needs;
+    return published->settings == NULL || !json_equal(own, published->settings) ||
+           published->generation < wanted->host.generation ||
+           find_pending(wanted, published, false, &unused, &why) == ERR_INVALID;
 }
 
 /* If an interrupted run of this command has published its change, the way back leads to the settings before that. */
@@ -239,11 +237,10 @@ static int report_refusal(struct rollout *r, struct err *reterr)
 /* The apiserver stores an unchanged object again if another provider has written it. */
 static int rewrite_secret(void *api, const struct json *secret, struct err *reterr)
 {
-    char *path =
+    SCOPED_TEXT char *path =
         kube_path("/api/v1/namespaces/%.*s/secrets/%.*s", SLICE_ARGS(json_string_at(secret, "metadata.namespace")),
                   SLICE_ARGS(json_string_at(secret, "metadata.name")));
     const int status = api_send(api, "PUT", path, secret, reterr);
-    mem_free(path);
     return status == 404 || status == 409 ? 0 : api_result(status, reterr); /* another client has written it */
 }
 
@@ -356,7 +353,7 @@ static int follow(const struct cluster *c, struct err *reterr)
 int rollout_follow(const struct cluster *c, struct err *reterr)
 {
     struct turn turn;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct cluster_settings published = {0};
     int rv = turn_open(&turn, c, reterr);
     if (rv == 0)
@@ -374,7 +371,6 @@ int rollout_follow(const struct cluster *c, struct err *reterr)
                  own != CLUSTER_SETTINGS_TAKEN) /* it has joined with them */
             rv = cluster_settings_confirm(turn.api, c, c->host.generation, NULL, reterr);
     }
-    json_doc_free(d);
     turn_close(&turn);
     return rv;
 }

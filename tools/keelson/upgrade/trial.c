@@ -52,11 +52,10 @@ static int withdraw_load_balancers(struct api *a, const struct cluster *c, struc
     for (struct json_iterator i = json_iterate(json_get(list, "items")); rv == 0 && json_next(&i);) {
         if (!slice_is(json_string(json_get(json_at(i.value, "metadata.annotations"), NODE_ANNOTATION)), c->host.name))
             continue;
-        char *path = kube_path("/api/v1/namespaces/%.*s/services/%.*s",
-                               SLICE_ARGS(json_string_at(i.value, "metadata.namespace")),
-                               SLICE_ARGS(json_string_at(i.value, "metadata.name")));
+        SCOPED_TEXT char *path = kube_path("/api/v1/namespaces/%.*s/services/%.*s",
+                                           SLICE_ARGS(json_string_at(i.value, "metadata.namespace")),
+                                           SLICE_ARGS(json_string_at(i.value, "metadata.name")));
         rv = api_result(api_request(a, "PATCH", path, patch, d, &response, reterr), reterr);
-        mem_free(path);
     }
     return rv;
 }
@@ -83,33 +82,29 @@ static struct json *addresses_patch(const struct json *node, bool hides, struct 
 /* Without its addresses, the API servers cannot reach a node, and hosts get no route to its pods. */
 static int hide_nodes(struct api *a, const struct cluster *c, bool hides, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list, *response;
     int rv = api_get(a, "/api/v1/nodes", d, &list, reterr);
     for (struct json_iterator i = json_iterate(json_get(list, "items")); rv == 0 && json_next(&i);) {
         const struct slice name = json_string_at(i.value, "metadata.name");
         const struct json *patch = addresses_patch(i.value, hides, d);
-        char *path = kube_path("/api/v1/nodes/%.*s/status", SLICE_ARGS(name));
+        SCOPED_TEXT char *path = kube_path("/api/v1/nodes/%.*s/status", SLICE_ARGS(name));
         if (patch != NULL && (c->nodes == 0 || !slice_is(name, c->host.name)))
             rv = api_result(api_request(a, "PATCH", path, patch, d, &response, reterr), reterr);
-        mem_free(path);
     }
-    json_doc_free(d);
     return rv;
 }
 
 static int reveal_nodes(const struct cluster *c, struct err *reterr)
 {
-    struct api *a = cluster_admin(c, reterr);
-    const int rv = a == NULL ? ERR_TLS : hide_nodes(a, c, false, reterr);
-    api_close(a);
-    return rv;
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
+    return a == NULL ? ERR_TLS : hide_nodes(a, c, false, reterr);
 }
 
 static int detach(const struct cluster *c, struct err *reterr)
 {
-    struct api *a = cluster_admin(c, reterr);
-    struct json_doc *d = json_doc_new();
+    SCOPED_API struct api *a = cluster_admin(c, reterr);
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     int rv = a == NULL ? ERR_TLS : withdraw_load_balancers(a, c, d, reterr);
     if (rv == 0)
         rv = hide_nodes(a, c, true, reterr);
@@ -117,8 +112,6 @@ static int detach(const struct cluster *c, struct err *reterr)
         rv = install_reset_balancer(c, epoch_of(slice_str(c->id)), reterr);
     if (rv == 0)
         rv = member_start(c, plan_find(c, "balance"), reterr);
-    json_doc_free(d);
-    api_close(a);
     return rv;
 }
 

@@ -49,13 +49,12 @@ static struct json *new_lease(struct json_doc *d, const char *holder, struct sli
  * a file, because a supervisor waits in several runs. */
 static bool has_expired(const struct cluster *c, struct slice version)
 {
-    struct buf seen = {0};
+    SCOPED(buf_release) struct buf seen = {0};
     char *rest = NULL, *text = mem_printf("%llu %.*s", (unsigned long long)monotonic_ms(), SLICE_ARGS(version));
     const uint64_t since_ms = state_read(c, SEEN_FILE, &seen) ? strtoull(seen.data, &rest, 10) : 0;
     const bool is_same = rest != NULL && *rest == ' ' && slice_is(version, rest + 1) && since_ms <= monotonic_ms();
     if (!is_same)
         (void)state_write(c, SEEN_FILE, slice_str(text), NULL); /* otherwise the wait times out */
-    buf_release(&seen);
     mem_free(text);
     return is_same && monotonic_ms() - since_ms > LEASE_S * 1000ULL;
 }
@@ -79,7 +78,7 @@ static int wait_for(struct turn *t, struct slice holder, struct err *reterr)
 
 int turn_take(struct turn *t, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *lease, *response;
     int status = api_request(t->api, "GET", LEASES "/" LEASE, NULL, d, &lease, reterr);
     struct json *own = new_lease(d, t->c->host.name, json_string_at(lease, "metadata.resourceVersion"));
@@ -93,14 +92,13 @@ int turn_take(struct turn *t, struct err *reterr)
         status == 409 ? wait_for(t, json_string_at(lease, "spec.holderIdentity"), reterr) : api_result(status, reterr);
     t->is_held = rv == 0;
     t->has_failed = rv != 0;
-    json_doc_free(d);
     return rv;
 }
 
 /* Retries, because the API server has just restarted, and a Lease that stays held blocks the other masters. */
 void turn_release(struct turn *t)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *lease, *response;
     struct err why;
     int status = 0;
@@ -116,7 +114,6 @@ void turn_release(struct turn *t)
         (void)fprintf(stderr, "keelson: warning: other masters may wait %d minutes for the upgrade lease: %s\n",
                       LEASE_S / 60, why.message);
     t->is_held = false;
-    json_doc_free(d);
 }
 
 static const char *trouble_of(const struct member_state *m)

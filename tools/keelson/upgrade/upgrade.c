@@ -41,10 +41,9 @@ unsigned count_old(const struct cluster *c, const struct member *m, bool names)
 
 static int resume(struct cluster *c, struct err *reterr)
 {
-    struct buf record = {0};
+    SCOPED(buf_release) struct buf record = {0};
     const char *name = state_read(c, UNFINISHED_UPGRADE, &record) ? strchr(record.data, '\n') : NULL;
     const struct member *m = name == NULL ? NULL : plan_find(c, name + 1);
-    buf_release(&record);
     (void)printf("resuming an interrupted upgrade\n");
     return member_upgrade(c, m, UPGRADE_RESUME, reterr);
 }

@@ -32,13 +32,12 @@ static int resume_drained(struct cluster *c, struct err *reterr)
 {
     char address[80], *path = mem_printf(KEELSON_DRAINING_FILE, c->directory);
     const struct member *drained = NULL;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     (void)text_file_read(path, &text, NULL); /* it is usually absent */
     for (unsigned i = 0; i < c->masters; i++) {
         plan_api_address(&c->members[i], address, sizeof address);
         drained = slice_is(buf_slice(&text), address) ? &c->members[i] : drained;
     }
-    buf_release(&text);
     mem_free(path);
     return member_upgrade(c, drained, UPGRADE_LOCAL_RESUME, reterr);
 }
@@ -48,7 +47,7 @@ static int find_programs(struct cluster *c, const char *to, struct err *reterr)
     if (to == NULL)
         return programs_find(c, reterr);
     char *absolute = realpath(to, NULL);
-    char *program = mem_printf("%s/keelson", absolute == NULL ? to : absolute);
+    SCOPED_TEXT char *program = mem_printf("%s/keelson", absolute == NULL ? to : absolute);
     int rv = absolute != NULL && access(program, X_OK) == 0 && strlen(absolute) < sizeof c->programs
                  ? 0
                  : err_set(reterr, ERR_NOT_FOUND,
@@ -58,7 +57,6 @@ static int find_programs(struct cluster *c, const char *to, struct err *reterr)
     if (rv == 0)
         (void)snprintf(c->programs, sizeof c->programs, "%s", absolute);
     free(absolute);
-    mem_free(program);
     return rv;
 }
 
