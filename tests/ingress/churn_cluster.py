@@ -34,17 +34,18 @@ class Site:
 
     @property
     def host(self) -> str:
-        return f"{self.name}.churn.test"
+        return f"{self.name}.{self.namespace}.test"
 
     @property
     def services(self) -> list[str]:
-        return [f"{self.name}1", f"{self.name}2"]
+        return [f"{self}1", f"{self}2"]
 
 
+# Two namespaces have objects of the same names, so that a key without its namespace confuses them.
 SITES = [
     Site("shop", "left", "nginx", is_buffered=True),
     Site("blog", "right", "keelson", is_buffered=True),
-    Site("feed", "right", "nginx", annotations={"keelson.io/request-buffering": "false"}),
+    Site("shop", "right", "nginx", annotations={"keelson.io/request-buffering": "false"}),
     Site("calls", "left", "nginx", H2C),
     Site("proxied", "right", "keelson", H2C, {"keelson.io/proxy-protocol": "v1"}),
 ]
@@ -59,7 +60,7 @@ class Pod:
 
 @dataclasses.dataclass
 class State:
-    pods: dict[str, dict[Pod, bool]]  # Service → pod → whether it is ready
+    pods: dict[str, dict[Pod, bool]]  # NAMESPACE/SERVICE → pod → whether it is ready
     services: dict[Site, str]
     timeouts: dict[Site, int]
     certificates: dict[Site, str]
@@ -96,7 +97,7 @@ class Cluster:
 
     def service_of(self, site: Site, name: str) -> list[dict]:
         pods = self.states[-1].pods[name]
-        made, part = service(name, PORT, namespace=site.namespace)
+        made, part = service(name.partition("/")[2], PORT, namespace=site.namespace)
         made["spec"]["ports"][0].update(site.port)
         made["metadata"]["annotations"] = site.annotations
         part["endpoints"] = [{"addresses": [pod.address], "conditions": {"ready": pods[pod]}} for pod in pods]
@@ -104,7 +105,8 @@ class Cluster:
 
     def ingress_of(self, site: Site) -> dict:
         state = self.states[-1]
-        made = ingress(site.name, f"/={state.services[site]}", site.host, True, site.kind, site.namespace)
+        to = state.services[site].partition("/")[2]
+        made = ingress(site.name, f"/={to}", site.host, True, site.kind, site.namespace)
         made["spec"]["tls"][0]["secretName"] = site.name
         notes = {"ssl-redirect": "false", "proxy-read-timeout": str(state.timeouts[site])}
         made["metadata"]["annotations"] = {PREFIX + key: value for key, value in notes.items()}
