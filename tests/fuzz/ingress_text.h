@@ -217,7 +217,7 @@ static bool are_server_options(struct slice line)
         char *padded = mem_printf(" %.*s ", SLICE_ARGS(word));
         const bool is_known =
             strstr("  default-server ssl verify none required ca-file /etc/ssl/certs sni var(txn.host) "
-                   "crt alpn h2 proto send-proxy send-proxy-v2 ws h1 ",
+                   "crt alpn h2 proto send-proxy send-proxy-v2 ws h1 hash-key addr-port ",
                    padded) != NULL;
         mem_free(padded);
         if (!is_known && !line_matches(word, "str($)") && !(word.size == 68 && slice_has_suffix(word, SLICE(".pem"))))

@@ -192,6 +192,34 @@ def returning_pod() -> None:
     assert Controller.haproxy_pid() == before and not Controller.count_failed_loads(), read("ingress.log")
 
 
+def affinity() -> None:
+    """A client or a key keeps its pod when another pod leaves, and across a reload."""
+    pods = [f"192.0.2.{i}" for i in range(21, 25)]
+    for address in pods:
+        serve(address, 8004, address)
+
+    def put_pods(addresses: list[str]) -> None:
+        made, part = service("sticky", 8004, addresses)
+        made["spec"]["sessionAffinity"] = "ClientIP"
+        put(made, part)
+        until("the pods", lambda: set(choices()) == set(addresses))
+
+    def choices() -> list[str]:
+        urls = [f"{host}.test/?user={i}" for host in ["sticky", "hashed"] for i in range(20)]
+        return [get(url, source=f"127.0.1.{i}").seen.get("pod") for i, url in enumerate(urls)]
+
+    put(ingress("sticky", "/=sticky"), ingress("hashed", "/=sticky", upstream_hash_by="$arg_user"))
+    put_pods(pods[::2])
+    put_pods(pods)
+    before, process = choices(), Controller.haproxy_pid()
+
+    put_pods(pods[1:])
+    put(ingress("reloading", "/=web", proxy_read_timeout=776))
+    until("the reload", lambda: Controller.haproxy_pid() != process and get("reloading.test/").status == 200)
+    moved = [(old, new) for old, new in zip(before, choices()) if old not in (pods[0], new)]
+    assert not moved, f"{len(moved)} of {len(before)} have moved: {moved}"
+
+
 def changed_rule() -> None:
     """An upload and a connection begin before the rule gets another Service and other settings."""
     put(*service("first", 8001), *service("second", 8002), ingress("moving", "/=first"))
@@ -262,7 +290,7 @@ def upgrades_to_http2() -> None:
     made, part = service("offers", 8003)
     made["spec"]["ports"][0]["appProtocol"] = "kubernetes.io/h2c"
     put(made, part, ingress("offers", "/=offers", kind="keelson"))
-    until("the Ingress", lambda: get("offers.test/").status == 503)
+    until("the Ingress", lambda: get("offers.test/").status != 404)
 
     for protocol in ["h2c", "other", "TLS/1.2, h2c"]:
         offer = {"Connection": "Upgrade, HTTP2-Settings", "Upgrade": protocol, "HTTP2-Settings": "AAMAAABk"}
@@ -281,6 +309,6 @@ put(ingress("calls", "/=calls", backend_protocol="GRPC", proxy_body_size=0), ing
 until("the Ingresses", lambda: get("web.test/").status == 200)
 
 CASES = [lengths, access_log, space, responses, closed_connection, upgrade_with_body, returning_pod, replaced_pods]
-for case in [*CASES, upgrades_to_http2, changed_rule, replaced_process, streaming]:
+for case in [*CASES, upgrades_to_http2, affinity, changed_rule, replaced_process, streaming]:
     case()
     print(f"  {case.__name__}", flush=True)

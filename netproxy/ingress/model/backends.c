@@ -212,17 +212,18 @@ static const char *options_of(struct arena *arena, const struct service_port *po
     return arena_strdup(arena, buf_slice(&out));
 }
 
-/* Few servers have WebSockets in HTTP/2 (RFC 8441). */
-static const char *websockets_of(const struct service_port *port, const struct backend_variant *v)
+/* Few servers have WebSockets in HTTP/2 (RFC 8441). By default, a hash depends on the servers' numbers, which differ
+ * between nodes and change with a reload. */
+static const char *server_options_of(struct arena *arena, const struct service_port *port,
+                                     const struct backend_variant *v)
 {
-    return is_http2(port, v) ? " ws h1" : "";
+    return arena_printf(arena, "%s%s%s", options_of(arena, port, v), is_http2(port, v) ? " ws h1" : "",
+                        v->is_hashed || port->sticky ? " hash-key addr-port" : "");
 }
 
-/* `more` follows the servers' options. */
 static const char *section_of(struct arena *arena, const struct service_port *port, const struct backend_variant *v,
-                              const char *more)
+                              const char *options)
 {
-    const char *options = options_of(arena, port, v);
     const unsigned response_ms = v->response_ms > 0 ? v->response_ms : port->timeout_s * 1000;
     struct buf out = {0};
     buf_append_str(&out, v->is_hashed   ? "    balance hash var(txn.hash)\n    hash-type consistent\n"
@@ -232,7 +233,7 @@ static const char *section_of(struct arena *arena, const struct service_port *po
         buf_printf(&out, "    cookie " BACKEND_COOKIE " insert indirect dynamic\n    dynamic-cookie-key %s\n",
                    port->name);
     if (options[0] != '\0')
-        buf_printf(&out, "    default-server%s%s\n", options, more);
+        buf_printf(&out, "    default-server%s\n", options);
     if (v->connect_ms > 0)
         buf_printf(&out, "    timeout connect %ums\n", v->connect_ms);
     if (response_ms > 0)
@@ -263,8 +264,9 @@ static const char *variant_name(struct arena *arena, const struct service_port *
 {
     const bool has_more = is_http2(port, v) && port->proxy_protocol == 0;
     const char *more = has_more ? "\n    http-request set-dst-port int(0)\n    default-server port 1" : "";
+    const char *options = arena_printf(arena, "%s%s", options_of(arena, port, v), more);
     const char *text =
-        arena_printf(arena, "%d%d%s", to_cluster, v->protocol == BACKEND_TCP, section_of(arena, port, v, more));
+        arena_printf(arena, "%d%d%s", to_cluster, v->protocol == BACKEND_TCP, section_of(arena, port, v, options));
 
     char hash[TLS_SHA256_TEXT];
     tls_sha256_text(slice_str(text), hash);
@@ -289,18 +291,18 @@ const char *backends_use(struct backends *b, const struct service_port *port, co
     const struct backend_variant *v = variant != NULL ? variant : &plain;
     const bool to_cluster = v->uses_cluster_ip && port->cluster_server != NULL;
     const struct backend_variant own = with_system_cas(v);
-    const struct backend wanted = {
-        .name = port->name,
-        .section = section_of(b->arena, port, &own, websockets_of(port, v)),
-        .server_options = arena_printf(b->arena, "%s%s", options_of(b->arena, port, &own), websockets_of(port, v)),
-        .is_tcp = v->protocol == BACKEND_TCP,
-        .is_http2 = is_http2(port, v),
-        .streams = port->streams || is_http2(port, v),
-        .has_certificate = v->certificate_file != NULL,
-        .servers = to_cluster ? &port->cluster_server : port->servers,
-        .server_count = to_cluster ? 1 : port->server_count};
-    const bool is_plain = !to_cluster && !wanted.is_tcp &&
-                          strcmp(wanted.section, section_of(b->arena, port, &plain, websockets_of(port, &plain))) == 0;
+    const char *options = server_options_of(b->arena, port, &own);
+    const struct backend wanted = {.name = port->name,
+                                   .section = section_of(b->arena, port, &own, options),
+                                   .server_options = options,
+                                   .is_tcp = v->protocol == BACKEND_TCP,
+                                   .is_http2 = is_http2(port, v),
+                                   .streams = port->streams || is_http2(port, v),
+                                   .has_certificate = v->certificate_file != NULL,
+                                   .servers = to_cluster ? &port->cluster_server : port->servers,
+                                   .server_count = to_cluster ? 1 : port->server_count};
+    const char *plain_section = section_of(b->arena, port, &plain, server_options_of(b->arena, port, &plain));
+    const bool is_plain = !to_cluster && !wanted.is_tcp && strcmp(wanted.section, plain_section) == 0;
     const char *name = is_plain ? port->name : variant_name(b->arena, port, v, to_cluster);
     if (map_get(&b->by_name, slice_str(name)) != NULL)
         return name;

@@ -2,7 +2,7 @@
  *
  *   DOOR:PATTERN  VALUE    a site: the rules for a host, ".domain", "*.suffix" or "*" at a door
  *   =HASH.N       TEXT     a piece of a large or shared value, which R("HASH",PIECES) stands for
- *   BACKEND       SPARE    only in a running HAProxy: the spare backend that stands for a new one (slots.h)
+ *   BACKEND       SPARE    only in a running HAProxy: the spare backend that stands for a new one (servers.h)
  *   version       HASH     changes with any other entry
  *
  * The table of guards (guards.h) is a second map of this format.
