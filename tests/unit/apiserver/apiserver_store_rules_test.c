@@ -218,9 +218,48 @@ static void no_parameter_is_lost_to_its_escapes(void **state)
     expect(*state, "GET " MAPS "/m", "", 200, "");
 }
 
+/* The request's policy outranks the object's finalizer, and that outranks the kind's default. */
+static void finalizers_after_a_deletion(void **state)
+{
+    static const struct {
+        const char *path, *spec, *finalizer;
+    } owners[] = {
+        {MAPS, "", ""},
+        {"/apis/batch/v1/namespaces/default/jobs",
+         ",'spec':{'template':{'spec':{'restartPolicy':'Never','containers':[{'name':'c','image':'i'}]}}}",
+         ",'orphan'"},
+        {"/api/v1/namespaces/default/replicationcontrollers",
+         ",'spec':{'template':{'metadata':{'labels':{'a':'b'}},'spec':{'containers':[{'name':'c','image':'i'}]}}}",
+         ",'orphan'"},
+    };
+    static const char *const finalizers[] = {"", ",'orphan'", ",'foregroundDeletion'"};
+    static const char *const requests[][2] = {
+        {"", NULL},
+        {"{'propagationPolicy':'Background'}", ""},
+        {"{'propagationPolicy':'Orphan'}", ",'orphan'"},
+        {"{'propagationPolicy':'Foreground'}", ",'foregroundDeletion'"},
+        {"{'orphanDependents':true}", ",'orphan'"},
+    };
+
+    for (size_t k = 0; k < ARRAY_LEN(owners); k++)
+        for (size_t has = 0; has < ARRAY_LEN(finalizers); has++)
+            for (size_t r = 0; r < ARRAY_LEN(requests); r++) {
+                const char *unasked = has > 0 ? finalizers[has] : owners[k].finalizer;
+                SCOPED_TEXT char *create = mem_printf("POST %s", owners[k].path);
+                SCOPED_TEXT char *delete = mem_printf("DELETE %s/o%zu-%zu", owners[k].path, has, r);
+                SCOPED_TEXT char *owner = mem_printf("{'metadata':{'name':'o%zu-%zu','finalizers':['a.b/c'%s]}%s}", has,
+                                                     r, finalizers[has], owners[k].spec);
+                SCOPED_TEXT char *wanted =
+                    mem_printf("'finalizers':['a.b/c'%s]", requests[r][1] != NULL ? requests[r][1] : unasked);
+                expect(*state, create, owner, 201, "");
+                expect(*state, delete, requests[r][0], 200, wanted);
+            }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        CASE(finalizers_after_a_deletion),
         CASE(preconditions),
         CASE(collection_at_a_version),
         CASE(no_parameter_is_lost_to_its_escapes),

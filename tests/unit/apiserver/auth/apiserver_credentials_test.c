@@ -837,9 +837,40 @@ static void a_review_for_another_audience(UNUSED void **state)
     json_doc_free(d);
 }
 
+static void expect_review(struct world *w, const char *token, const char *audiences, bool is_authenticated)
+{
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED_TEXT char *body = mem_printf(R"({"spec":{"token":"%s","audiences":[%s]}})", token, audiences);
+    struct json *review;
+    assert_int_equal(ask(w->f, "POST /apis/authentication.k8s.io/v1/tokenreviews", body, d, &review), 201);
+    if (json_bool_at(review, "status.authenticated", false) != is_authenticated)
+        fail_msg("%s must%s be authenticated", body, is_authenticated ? "" : " not");
+}
+
+/* Otherwise another service would accept a credential that was meant for the API server. */
+static void tokens_without_our_audiences_are_only_for_the_apiserver(UNUSED void **state)
+{
+    struct world w;
+    SCOPED(buf_release) struct buf secret = {}, issued = {};
+    world_begin(&w);
+    secret_json(BOOT, GOOD, &secret);
+    assert_int_equal(ask(w.f, "POST /api/v1/namespaces/kube-system/secrets", secret.data, NULL, NULL), 201);
+    issue(w.old, "us", &issued);
+    direct_run_ms(&w.f->d, 100);
+
+    const char *const tokens[] = {"static", "abcdef.0123456789abcdef", issued.data + strlen("Bearer ")};
+    for (size_t i = 0; i < ARRAY_LEN(tokens); i++) {
+        expect_review(&w, tokens[i], "", true);
+        expect_review(&w, tokens[i], "\"vault\",\"" ISSUER_DEFAULT "\"", true);
+        expect_review(&w, tokens[i], R"("vault")", false);
+    }
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(tokens_without_our_audiences_are_only_for_the_apiserver),
         cmocka_unit_test(an_unreachable_authenticator_admits_no_token),
         cmocka_unit_test(rules_and_expressions_refuse_claims),
         cmocka_unit_test(too_many_groups_are_refused),

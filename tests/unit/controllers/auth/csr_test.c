@@ -412,7 +412,7 @@ static void who_may_serve(void **state)
 /* The subresource that the approver asks about for a request of the node; NULL: it approves nothing. */
 static char *subresource_for(struct fixture *f, const char *node, struct pki_wanted wanted)
 {
-    const bool server = wanted.dns_name != NULL || wanted.address != NULL;
+    const bool server = slice_has_prefix(slice_str(wanted.common_name), SLICE("system:node:"));
     char key[160], *user = mem_printf(",\"username\":\"system:node:%s\"", node), *subresource = NULL;
     struct buf pem = {0};
     pki_fixture_path(&f->pki, "node", ".key", key);
@@ -599,10 +599,14 @@ static void a_node_gets_the_users_of_its_own_components(void **state)
         {"n1", "system:masters:n1", "system:masters", false},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        char *asked = subresource_for(*state, rows[i].node,
-                                      (struct pki_wanted){.common_name = rows[i].user, .organization = rows[i].group});
-        assert_string_equal(asked == NULL ? "" : asked, rows[i].approved ? "selfnodecomponent" : "");
-        mem_free(asked);
+        for (unsigned names = 0; names < 4; names++) { /* nothing checks a client's alternative names */
+            const struct pki_wanted wanted = {.common_name = rows[i].user,
+                                              .organization = rows[i].group,
+                                              .dns_name = names & 1 ? "n1" : NULL,
+                                              .address = names & 2 ? "10.0.0.1" : NULL};
+            SCOPED_TEXT char *asked = subresource_for(*state, rows[i].node, wanted);
+            assert_string_equal(asked == NULL ? "" : asked, rows[i].approved && names == 0 ? "selfnodecomponent" : "");
+        }
     }
 }
 

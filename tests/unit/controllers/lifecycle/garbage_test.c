@@ -106,6 +106,26 @@ static void a_dependent_stays_for_another_owner(void **state)
     plan_free(p);
 }
 
+/* Each of two dependents names each of two owners not at all, without blocking it, or blocking it. */
+static void an_owner_waits_only_for_those_that_block_it(void **state)
+{
+    static const char *const references[] = {"", "a-", "ab", "b-", "bb", "a-b-", "a-bb", "abb-", "bba-", "bbab"};
+    struct fake_view *v = *state;
+    add(v, "a", FOREGROUND, "");
+    add(v, "b", FOREGROUND, "");
+
+    for (size_t x = 0; x < ARRAY_LEN(references); x++)
+        for (size_t y = 0; y < ARRAY_LEN(references); y++) {
+            add(v, "x", "", references[x]);
+            add(v, "y", "", references[y]);
+            const bool is_blocked = strstr(references[x], "ab") != NULL || strstr(references[y], "ab") != NULL;
+            struct plan *p = judge(v, 'a');
+            if (fake_plan_count(p, PLAN_PATCH) != !is_blocked)
+                fail_msg("a must%s wait for \"%s\" and \"%s\"", is_blocked ? "" : " not", references[x], references[y]);
+            plan_free(p);
+        }
+}
+
 /* a → b → c → a, and a is to go once its dependents are gone. */
 static void owners_in_a_circle_all_go(void **state)
 {
@@ -259,6 +279,7 @@ int main(void)
         CASE(owners_are_known_by_uid),
         CASE(dependents_go_first),
         CASE(a_dependent_stays_for_another_owner),
+        CASE(an_owner_waits_only_for_those_that_block_it),
         CASE(owners_in_a_circle_all_go),
         CASE(orphans_stay),
         CASE(what_owners_cannot_reach_is_never_collected),

@@ -230,10 +230,18 @@ static uint32_t number_of(struct slice address)
     return a[0] << 24 | a[1] << 16 | a[2] << 8 | a[3];
 }
 
+/* A finished pod still shows its address, which another pod may have by now. */
+static bool has_finished(const struct json *pod)
+{
+    const struct slice phase = json_string_at(pod, "status.phase");
+    return slice_is(phase, "Succeeded") || slice_is(phase, "Failed");
+}
+
 static const struct json *pod_with(struct world *w, uint32_t address)
 {
     for (unsigned i = 0; i < PODS; i++)
-        if (*pod_at(w, i) != NULL && number_of(json_string_at(*pod_at(w, i), "status.podIP")) == address)
+        if (*pod_at(w, i) != NULL && !has_finished(*pod_at(w, i)) &&
+            number_of(json_string_at(*pod_at(w, i), "status.podIP")) == address)
             return *pod_at(w, i);
     return NULL;
 }
@@ -386,11 +394,11 @@ static void write_object(struct world *w, unsigned i, struct buf *out)
         buf_printf(out,
                    "{\"metadata\":{\"name\":\"p%u\",\"namespace\":\"s%u\",\"uid\":\"u\",\"resourceVersion\":\"%u\","
                    "\"labels\":%s},\"spec\":{\"nodeName\":\"n%u\",\"containers\":[{\"name\":\"c\",\"ports\":[%s]}]},"
-                   "\"status\":{\"podIP\":\"10.0.0.%u\"}}",
+                   "\"status\":{\"podIP\":\"10.0.0.%u\",\"phase\":\"%s\"}}",
                    i, i % SPACES, ++w->version, labels, 1 + below(w, 2),
                    ONE_OF(w, "", "{\"name\":\"web\",\"containerPort\":85}",
                           "{\"containerPort\":1},{\"name\":\"web\",\"containerPort\":95,\"protocol\":\"UDP\"}"),
-                   i + 1);
+                   i + 1, below(w, 6) > 0 ? ONE_OF(w, "Pending", "Running") : ONE_OF(w, "Succeeded", "Failed"));
     } else {
         buf_printf(out,
                    "{\"metadata\":{\"name\":\"q%u\",\"namespace\":\"s%u\",\"uid\":\"u\",\"resourceVersion\":\"%u\"},"

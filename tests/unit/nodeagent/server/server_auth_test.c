@@ -152,18 +152,34 @@ static void waiting_requests_are_limited(void **state)
     assert_int_equal(r[1].status, 503);
 }
 
-static void each_path_needs_its_subresource(void **state)
+/* Each request is a GET, as the start of a WebSocket is. */
+static void each_path_needs_its_verb_and_subresource(void **state)
 {
-    static const char *const rows[][2] = {{"/exec/n/p/c", "\"proxy\""},
-                                          {"/stats/summary", "\"stats\""},
-                                          {"/containerLogs/n/p/c", "\"proxy\""},
-                                          {"/logs/syslog", "\"log\""},
-                                          {"/metrics/cadvisor", "\"metrics\""}};
+    static const char *const rows[][3] = {
+        {"/exec/n/p/c", "create", "proxy"},
+        {"/attach/n/p/c", "create", "proxy"},
+        {"/portForward/n/p", "create", "proxy"},
+        {"/containerLogs/n/p/c", "get", "proxy"},
+        {"/stats/summary", "get", "stats"},
+        {"/logs/syslog", "get", "log"},
+        {"/metrics/cadvisor", "get", "metrics"},
+        {"/metricsx", "get", "proxy"},
+        {"/pods", "get", "pods"},
+        {"/runningpods/", "get", "pods"},
+        {"/configz", "get", "configz"},
+        {"/healthz", "get", "healthz"},
+        {"/livez", "get", "healthz"},
+        {"/readyz", "get", "healthz"},
+    };
     struct fixture *f = *state;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        SCOPED_TEXT char *wanted = mem_printf(
+            R"({"verb":"%s","version":"v1","resource":"nodes","subresource":"%s","name":"n"})", rows[i][1], rows[i][2]);
         f->path = rows[i][0];
-        assert_true(scrape(f, "good", 0, 200) > 0);
-        assert_non_null(strstr(f->last_review, rows[i][1]));
+        direct_run_ms(&f->d, 300000); /* the cached verdicts expire */
+        assert_int_equal(scrape(f, "good", 0, 200), 2);
+        if (strstr(f->last_review, wanted) == NULL)
+            fail_msg("%s: %s lacks %s", f->path, f->last_review, wanted);
     }
 }
 
@@ -213,7 +229,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_an_administrator_changes_static_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(only_privileged_callers_are_exempt_from_limits, setup, teardown),
-        cmocka_unit_test_setup_teardown(each_path_needs_its_subresource, setup, teardown),
+        cmocka_unit_test_setup_teardown(each_path_needs_its_verb_and_subresource, setup, teardown),
         cmocka_unit_test_setup_teardown(verdicts_expire, setup, teardown),
         cmocka_unit_test_setup_teardown(wrong_tokens_evict_only_refusals, setup, teardown),
         cmocka_unit_test_setup_teardown(waiting_requests_are_limited, setup, teardown),

@@ -224,6 +224,8 @@ static void folders_to_remove(void **state)
         {VOLUME(OURS, GOING, "Delete", "/v/pvc-1"), true},
         {VOLUME(OURS, MADE, "Delete", "/v/pvc-1"), false}, /* nobody has deleted it */
         {VOLUME("\"kubernetes.io/pv-protection\"," OURS, GOING, "Delete", "/v/pvc-1"), false}, /* in use */
+        {VOLUME(OURS ",\"example.com/backup\"", GOING, "Delete", "/v/pvc-1"), false},
+        {VOLUME("\"example.com/backup\"", GOING, "Delete", "/v/pvc-1"), false},
         {VOLUME("", GOING, "Delete", "/v/pvc-1"), false},
         {VOLUME(OURS, GOING, "Retain", "/v/pvc-1"), false},
         {VOLUME(OURS, ",\"deletionTimestamp\":\"x\"", "Delete", "/v/pvc-1"), false}, /* somebody else made it */

@@ -52,7 +52,8 @@ static void make(struct fixture *f, const char *line, const char *body)
 /* Two nodes; pod `a` on n1 uses one of each sort, pod `b` on n2 a Secret. */
 static void make_world(struct fixture *f)
 {
-    static const char *const named[] = {"used", "in-env", "projected", "pull", "other", "of-volume"};
+    static const char *const named[] = {"used",      "in-env",     "projected", "pull",      "other",
+                                        "of-volume", "to-publish", "to-expand", "to-attach", "to-grow"};
     char *body;
     make(f, "POST " NS "/serviceaccounts", "{\"metadata\":{\"name\":\"default\"}}");
     make(f, "POST " NS "/serviceaccounts", "{\"metadata\":{\"name\":\"runner\"}}");
@@ -70,6 +71,10 @@ static void make_world(struct fixture *f)
          "{\"metadata\":{\"name\":\"pv\"},\"spec\":{\"capacity\":{\"storage\":\"1Gi\"},\"accessModes\":["
          "\"ReadWriteOnce\"],"
          "\"claimRef\":{\"namespace\":\"default\",\"name\":\"claim\"},\"csi\":{\"driver\":\"d\",\"volumeHandle\":\"h\","
+         "\"nodePublishSecretRef\":{\"name\":\"to-publish\",\"namespace\":\"default\"},"
+         "\"nodeExpandSecretRef\":{\"name\":\"to-expand\",\"namespace\":\"default\"},"
+         "\"controllerPublishSecretRef\":{\"name\":\"to-attach\",\"namespace\":\"default\"},"
+         "\"controllerExpandSecretRef\":{\"name\":\"to-grow\",\"namespace\":\"default\"},"
          "\"nodeStageSecretRef\":{\"name\":\"of-volume\",\"namespace\":\"default\"}}}}");
     make(f, "POST " NS "/persistentvolumeclaims",
          "{\"metadata\":{\"name\":\"claim\"},\"spec\":{\"volumeName\":\"pv\",\"accessModes\":[\"ReadWriteOnce\"],"
@@ -100,6 +105,11 @@ static void test_reads(void **state)
         {"GET " NS "/secrets/projected", 200},
         {"GET " NS "/secrets/pull", 200},
         {"GET " NS "/secrets/of-volume", 200},
+        {"GET " NS "/secrets/to-publish", 200},
+        {"GET " NS "/secrets/to-expand", 200},
+        {"GET " NS "/secrets/to-attach", 403}, /* only the driver's controller needs these two */
+        {"GET " NS "/secrets/to-grow", 403},
+        {"GET /api/v1/namespaces/kube-system/secrets/of-volume", 403},
         {"GET " NS "/secrets/other", 403},
         {"GET " NS "/secrets/nowhere", 403},
         {"GET " NS "/secrets", 403},

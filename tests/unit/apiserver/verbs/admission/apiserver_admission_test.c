@@ -96,6 +96,24 @@ static void limit_ranges(void **state)
          "{'metadata':{'name':'s'},'spec':{'accessModes':['ReadWriteOnce'],'resources':{'requests':{'storage':'1Gi'}}}"
          "}",
          201, ""},
+
+        {"POST /apis/storage.k8s.io/v1/storageclasses",
+         "{'metadata':{'name':'grows'},'provisioner':'a.b/c','allowVolumeExpansion':true}", 201, ""},
+        {"POST " NS "/persistentvolumeclaims",
+         "{'metadata':{'name':'g'},'spec':{'accessModes':['ReadWriteOnce'],'storageClassName':'grows',"
+         "'resources':{'requests':{'storage':'1Gi'}}}}",
+         201, ""},
+        {"PATCH " NS "/persistentvolumeclaims/g/status", "{'status':{'phase':'Bound'}}", 200, ""},
+        {"PATCH " NS "/persistentvolumeclaims/g", "{'spec':{'resources':{'requests':{'storage':'3Gi'}}}}", 403,
+         "maximum storage usage per PersistentVolumeClaim is 2Gi, but request is 3Gi"},
+        {"PATCH " NS "/persistentvolumeclaims/g", "{'spec':{'resources':{'requests':{'storage':'2Gi'}}}}", 200, ""},
+        DROP_RANGE,
+
+        /* A later, narrower range stops neither a claim's status nor its removal. */
+        MAKE_RANGE("{'type':'PersistentVolumeClaim','max':{'storage':'1Gi'}}"),
+        {"PATCH " NS "/persistentvolumeclaims/g/status", "{'status':{'capacity':{'storage':'2Gi'}}}", 200, ""},
+        {"DELETE " NS "/persistentvolumeclaims/g", "", 200, ""},
+        {"PATCH " NS "/persistentvolumeclaims/g", "{'metadata':{'finalizers':null}}", 200, ""},
     };
     expect_all(*state, rows, ARRAY_LEN(rows));
 }

@@ -7,7 +7,7 @@
 #include "tools/keelson/backup/backup_files.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
-UNLINKED(archive_copied_revision, file_sync, monotonic_ms, sleep_ms);
+UNLINKED(monotonic_ms, sleep_ms);
 
 #define HOUR_S 3600
 
@@ -25,6 +25,8 @@ int backup_key_bytes(UNUSED const struct cluster *c, uint8_t ret[SEALED_KEY_SIZE
     memset(ret, 0, SEALED_KEY_SIZE);
     return 0;
 }
+
+int64_t archive_copied_revision(UNUSED const struct cluster *c) { return INT64_MAX; }
 
 static bool exists(const char *path) { return access(path, F_OK) == 0; }
 
@@ -84,9 +86,57 @@ static void only_expired_files_of_the_archive_go_without_a_report(UNUSED void **
     }
 }
 
+#define BASES 4
+
+static const char *add_base(struct archive *a, int64_t revision, bool is_damaged)
+{
+    const struct archive_entry e = {.is_base = true, .after = revision, .last = revision, .bytes = 100};
+    SCOPED(archive_writer_release) struct archive_writer w = {};
+    SCOPED_TEXT char *path = archive_entry_path(&a->index, &e);
+    assert_ok(archive_writer_begin(&w, a->index.directory, &a->key, SLICE("{}"), NULL));
+    assert_ok(archive_writer_end(&w, &e, NULL));
+    assert_ok(rename(w.path, path));
+
+    struct stat file;
+    assert_ok(stat(path, &file));
+    if (is_damaged)
+        assert_ok(truncate(path, file.st_size - 1));
+    archive_index_add(&a->index, &e);
+    return arena_strdup(&synced.memory, slice_str(path));
+}
+
+/* The size limit has room for one base. `damaged` has a bit for each. */
+static void check_bases(unsigned damaged)
+{
+    struct archive a = {.index.directory = mem_strdup(".")};
+    const char *paths[BASES];
+    int first_kept = 0;
+    for (int i = 0; i < BASES; i++) {
+        const bool is_damaged = damaged & 1u << i;
+        paths[i] = add_base(&a, i + 1, is_damaged);
+        first_kept = is_damaged ? first_kept : i;
+    }
+    archive_index_order(&a.index, master.id);
+
+    (void)archive_expire(&master, &a, &(struct archive_limits){INT64_MAX, 100});
+    for (int i = 0; i < BASES; i++)
+        if (exists(paths[i]) != (i >= first_kept))
+            fail_msg("base %d must %s with the damaged bases %#x", i, i >= first_kept ? "stay" : "go", damaged);
+    if (first_kept > 0)
+        assert_durable(paths[first_kept]);
+    archive_index_release(&a.index);
+}
+
+static void only_a_whole_and_durable_base_replaces_older_files(UNUSED void **state)
+{
+    for (unsigned damaged = 0; damaged < 1u << BASES; damaged++)
+        check_bases(damaged);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        SYNCED_TEST(only_a_whole_and_durable_base_replaces_older_files),
         SYNCED_TEST(the_ten_newest_periodic_backups_stay),
         SYNCED_TEST(young_backups_that_go_are_reported),
         SYNCED_TEST(only_expired_files_of_the_archive_go_without_a_report),
