@@ -91,7 +91,7 @@ struct json *json_share(struct json_doc *d, const struct json *v);
 /* One more value of what `v` says, without a copy: neither may change from now on. */
 struct json *json_alias(struct json_doc *d, const struct json *v);
 
-/* Sets or replaces in place (position kept), else appends. `value` must be fresh: a value stands in one place only. */
+/* Appends `value`, or links it in place of the old one, which keeps its content. A value stands in one place only. */
 void json_set(struct json_doc *d, struct json *object, const char *key, struct json *value);
 void json_set_slice(struct json_doc *d, struct json *object, struct slice key, struct json *value);
 /* Appends a member whose key is known not to be there: nothing is looked up. */
