@@ -51,6 +51,12 @@ static unsigned option_restrictions(const struct pod_volume *real)
            (volume_claim_has_option(real, "nodev") ? HOST_NO_DEVICES : 0);
 }
 
+/* The CRI has a field for it. An OCI runtime may ignore the option "rro", and crun 1.8 refuses it for a file. */
+static bool is_sealed_by_shim(const struct binds *b, const struct pod_mount *m)
+{
+    return m->recursive != POD_RECURSIVE_NEVER && !b->restricts_sources;
+}
+
 /* Lists a source for the shim to mount: a subPath of the volume, a path in the host's mount namespace, or one that
  * gets restrictions. */
 static int sub_path_list(struct binds *b, const struct pod_mount *m, const struct pod_volume *real, bool is_of_host,
@@ -58,7 +64,7 @@ static int sub_path_list(struct binds *b, const struct pod_mount *m, const struc
 {
     const unsigned restrictions = b->restricts_sources ? option_restrictions(real) : 0;
     const bool is_shared = is_of_host && m->propagation == POD_MOUNTS_SHARED;
-    const bool is_recursive = m->recursive != POD_RECURSIVE_NEVER && !b->restricts_sources; /* CRI has a field */
+    const bool is_recursive = is_sealed_by_shim(b, m);
     const char *path = m->sub_path == NULL ? "" : m->sub_path;
     int rv = m->expand ? sub_path_expand(b, m->sub_path, &path, reterr) : 0;
     if (rv < 0 || (*path == '\0' && !is_shared && restrictions == 0 && !is_recursive))
@@ -172,16 +178,16 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
     const bool is_read_only_on_host = json_bool_at(found, "readOnly", false); /* crun would remount it as writable */
     const bool is_of_filesystem =
         !requests_read_only(b->pod, m, &real) && json_bool_at(found, "readOnlyFilesystem", false);
-    b->binds[b->count++] =
-        (struct oci_bind){.source = source,
-                          .target = m->path,
-                          .read_only = binds_is_read_only(m, &real) || is_read_only_on_host,
-                          .read_only_filesystem = is_of_filesystem,
-                          .propagation = m->propagation,
-                          .recursive = m->recursive != POD_RECURSIVE_NEVER && b->can_recurse,
-                          .restrictions = restrictions_of(&real, found),
-                          .has_pod_owners = is_image,
-                          .is_pod_volume = real.kind == POD_VOLUME_EMPTY_DIR || real.kind == POD_VOLUME_FILES};
+    b->binds[b->count++] = (struct oci_bind){
+        .source = source,
+        .target = m->path,
+        .read_only = binds_is_read_only(m, &real) || is_read_only_on_host,
+        .read_only_filesystem = is_of_filesystem,
+        .propagation = m->propagation,
+        .recursive = m->recursive != POD_RECURSIVE_NEVER && b->can_recurse && !is_sealed_by_shim(b, m),
+        .restrictions = restrictions_of(&real, found),
+        .has_pod_owners = is_image,
+        .is_pod_volume = real.kind == POD_VOLUME_EMPTY_DIR || real.kind == POD_VOLUME_FILES};
     if (!is_image && real.kind != POD_VOLUME_FILES)
         b->written[b->written_count++] = source;
     return 0;

@@ -57,8 +57,10 @@ link_in_empty_dir() {
 
 recursive_read_only() {
     ! on_containerd || return 0 # the CRI has a field for it
-    mounting "$1" '{name: h, mountPath: /disk, readOnly: true, recursiveReadOnly: Enabled}'
+    mounting "$1" '{name: h, mountPath: /disk, readOnly: true, recursiveReadOnly: Enabled},
+        {name: c, mountPath: /file, subPath: key, readOnly: true, recursiveReadOnly: Enabled}'
     runs "$1"
+    expect "a single file" '^value$' "$(inside "$1/main" 'cat /file')"
     is_read_only "$1" /disk/inner
     touch /run/disk/inner/host || fail "the host's mount has become read-only"
     expect "the Node's handler" '^true$' \
