@@ -31,6 +31,18 @@ int cri_config_check_volumes(const struct pod *p, const char *runtime, struct er
     return 0;
 }
 
+bool cri_config_is_containerd_1(const char *version)
+{
+    return slice_has_prefix(slice_str(version), SLICE("containerd://1.")) ||
+           slice_has_prefix(slice_str(version), SLICE("containerd://v1."));
+}
+
+/* A missing key says nothing: the documented default of that version applies. */
+bool cri_config_has_cdi(const char *version, const struct json *settings)
+{
+    return json_bool_at(settings, "enableCDI", !cri_config_is_containerd_1(version));
+}
+
 /* A plugin that exports no root has the directory TYPE.ID. */
 const char *cri_config_snapshotter(const struct json *plugins, const char *image_directory)
 {

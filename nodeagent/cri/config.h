@@ -41,6 +41,8 @@ struct cri_config_options {
 /* ERR_INVALID names a setting of the pod that only the built-in runtime supports. */
 int cri_config_check(const struct pod *p, struct err *reterr);
 int cri_config_check_volumes(const struct pod *p, const char *runtime, struct err *reterr); /* such as "containerd" */
+bool cri_config_is_containerd_1(const char *version);                      /* such as "containerd://1.6.20" */
+bool cri_config_has_cdi(const char *version, const struct json *settings); /* those of its verbose status, or NULL */
 /* The snapshotter among containerd's plugins that has the directory from ImageFsInfo. It is borrowed; NULL: none. */
 const char *cri_config_snapshotter(const struct json *plugins, const char *image_directory);
 

@@ -147,12 +147,6 @@ static const struct json *handler_find(const struct json *status, const char *na
     return NULL;
 }
 
-static bool is_containerd_1(const struct cri_monitor *m)
-{
-    const struct slice version = slice_str(m->version);
-    return slice_has_prefix(version, SLICE("containerd://1.")) || slice_has_prefix(version, SLICE("containerd://v1."));
-}
-
 /* containerd 1 lacks the CRI's handlers and cgroup driver, and 1.6 does not pin the sandbox image. Its configuration
  * has these, in a format that no longer changes. `config` is NULL for other runtimes. */
 static void handlers_read(struct cri_monitor *m, const struct json *status, const struct json *config)
@@ -170,8 +164,7 @@ static void handlers_read(struct cri_monitor *m, const struct json *status, cons
                    SLICE_ARGS(json_string(json_get(config, "sandboxImage"))));
 }
 
-/* No API has containerd's settings conf_dir and enable_cdi, so they come from the configuration in its verbose status.
- * A missing key says nothing: the documented default of that version applies. */
+/* No API has containerd's settings conf_dir and enable_cdi, so they come from its verbose status. */
 static void config_read(struct cri_monitor *m, const struct json *status)
 {
     struct json_doc *d SCOPED_DOC = json_doc_new();
@@ -179,8 +172,8 @@ static void config_read(struct cri_monitor *m, const struct json *status)
     const struct slice text = json_string_at(status, "info.config");
     if (text.size > 0 && json_parse(d, text, &config, NULL) < 0)
         config = NULL;
-    handlers_read(m, status, is_containerd_1(m) ? config : NULL);
-    m->rt->place.features.cdi = json_bool_at(config, "enableCDI", !is_containerd_1(m));
+    handlers_read(m, status, cri_config_is_containerd_1(m->version) ? config : NULL);
+    m->rt->place.features.cdi = cri_config_has_cdi(m->version, config);
 
     struct slice directory = json_string_at(config, "cni.confDir");
     if (directory.size == 0)

@@ -34,6 +34,8 @@ CHANGES = re.compile(
     r"|only keelson has the rule '(deny network (alg|vsock)|.* NAME//&unconfined)'"
     r"|for /proc/sys/kernel/shm\w+, keelson denies \[\]"
 )
+# A comparison with such a release would not show that keelson has lost these.
+LATER_RULES = {"deny network alg", "deny network vsock", "signal send NAME//&unconfined"}
 
 
 def holds(condition, argument):
@@ -129,14 +131,14 @@ def apparmor_differences(ours, theirs):
 
 def main():
     our_seccomp, their_seccomp, our_program, their_program = map(Path, sys.argv[1:5])
+    our_rules = apparmor_rules(our_program, "keelson-default")
     differences = [
         *seccomp_differences(our_seccomp, their_seccomp),
-        *apparmor_differences(
-            apparmor_rules(our_program, "keelson-default"), apparmor_rules(their_program, "{{.Name}}")
-        ),
+        *apparmor_differences(our_rules, apparmor_rules(their_program, "{{.Name}}")),
     ]
     if tuple(map(int, re.search(r" v?(\d+)\.(\d+)\.", sys.argv[5]).groups())) < FOLLOWED:
         differences = [text for text in differences if not CHANGES.search(text)]
+    differences += (f"AppArmor: keelson lacks the rule '{rule}'" for rule in LATER_RULES - other_rules(our_rules))
 
     print(*differences, sep="\n")
     return 1 if differences else 0

@@ -227,6 +227,26 @@ static void the_user_of_a_container_is_read(void **state)
     json_doc_free(d);
 }
 
+/* containerd 1.6 lacks the setting because it has no CDI, and 2.4 because CDI is always on. */
+static void cdi_follows_the_version_unless_it_is_set(UNUSED void **state)
+{
+    static const struct {
+        const char *version, *settings;
+        bool has_cdi;
+    } rows[] = {{"containerd://1.6.20~ds1", "{\"containerd\":{}}", false},
+                {"containerd://v1.6.38", "{\"containerd\":{}}", false},
+                {"containerd://v1.7.28", "{\"containerd\":{},\"enableCDI\":true}", true},
+                {"containerd://2.1.9", "{\"containerd\":{},\"enableCDI\":false}", false},
+                {"containerd://v2.4.4", "{\"containerd\":{}}", true}};
+    struct json_doc *d SCOPED_DOC = json_doc_new();
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct json *settings;
+        assert_ok(json_parse(d, slice_str(rows[i].settings), &settings, NULL));
+        assert_int_equal(cri_config_has_cdi(rows[i].version, settings), rows[i].has_cdi);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -235,6 +255,7 @@ int main(void)
         cmocka_unit_test(containers),
         cmocka_unit_test(users_are_checked),
         cmocka_unit_test(what_cannot_be_done_is_refused),
+        cmocka_unit_test(cdi_follows_the_version_unless_it_is_set),
     };
     return RUN_TESTS(tests);
 }

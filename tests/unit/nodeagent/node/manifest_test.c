@@ -110,6 +110,9 @@ static void lists_and_refusals(void **state)
         {WITH("hostNetwork: 'true'"), "invalid pod: json: cannot unmarshal string into Go struct field "
                                       "PodSpec.spec.hostNetwork of type bool"},
         {WITH("volumes: [{name: v, secret: {secretName: s}}]"), "static pods may not reference secrets"},
+        {WITH("initContainers: [{name: odd, ports: [1], resources: {requests: 1, limits: {cpu: 1}}}]"),
+         "invalid pod: json: cannot unmarshal number into Go struct field Container.spec.initContainers.ports of type "
+         "ContainerPort"},
         {WITH("serviceAccount: robot"), "static pods may not reference a service account"},
         {"{items: [" POD("") ", {kind: Service}]}", "the object is not a v1 Pod"},
     };
