@@ -16,6 +16,7 @@ if [ -n "${own_mounts:-}" ]; then
 fi
 bin=${KEELSON_BIN:-$PWD/build/release/bin} # or another configuration's
 work=$(mktemp -d "${TMPDIR:-/tmp}/keelson-e2e-XXXXXX")
+export KEELSON_CACHE=${KEELSON_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/keelson} # the downloads stay in the real home
 export HOME=$work/home CLUSTER_DIR=$work/cluster KUBECONFIG=$work/cluster/admin.kubeconfig
 mkdir -p "$HOME"
 

@@ -6,6 +6,7 @@ needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --ingress --nginx --gateway-api --load-balancer 2>&1) || fail "keelson up: $out"
+expect "the controller's log" INFO "$(keelson logs ingress)"
 network=$(grep -oE '172\.30\.[0-9]+' "$KUBECONFIG" | head -n 1)
 ip=$network.101 # of node-1; clients are on this machine, outside the cluster
 certificate() { # name of its owner

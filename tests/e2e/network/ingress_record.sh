@@ -76,8 +76,8 @@ gets shop.test other
 expect "the bystander" '^other$' "$(server other.test)"
 
 step "an administrator gives the host back"
-kubectl -n kube-system get configmap keelson-ingress-hosts -o json | sed 's/other serves shop/shop serves shop/' |
-    kubectl replace -f - >/dev/null || fail "the edit"
+KUBE_EDITOR="sed -i 's/other serves shop/shop serves shop/'" \
+    kubectl -n kube-system edit configmap keelson-ingress-hosts >/dev/null || fail "the edit"
 gets shop.test shop
 
 step "two nodes write at once"

@@ -4,7 +4,6 @@
 # with a new image, crash loops and failed pulls. Nothing may grow after the second round. Then the node must start
 # pods seven times as fast as a new one with a kubelet, which needs an idle machine. Needs root.
 # release build: it measures the start of pods
-export KEELSON_CACHE=${KEELSON_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/keelson} # lib.sh changes the home
 own_mounts=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/registry.bash
