@@ -40,7 +40,8 @@ copy_tests() {
 }
 
 new_host() {
-    new_machine gcc libc6-dev busybox-static umoci jq file python3 python3-h2 openssl dnsmasq-base bsdutils
+    new_machine gcc libc6-dev libsystemd-dev busybox-static umoci jq file python3 python3-{h2,grpcio} openssl \
+        dnsmasq-base bsdutils
     printf '%s\n' '[Match]' Name=eth0 '[Network]' DHCP=ipv4 IPv6AcceptRA=no >"$root/etc/systemd/network/lan.network"
     in_root systemctl enable systemd-networkd
     in_root dpkg -i "/root/${package##*/}"

@@ -40,7 +40,7 @@ allow_ssh() {
         cp "$work/id_ed25519.pub" "$root/root/.ssh/authorized_keys" || fail "copy the keys"
 }
 
-in_root() { out=$(chroot "$root" "$@" 2>&1) || fail "$*: $out"; }
+in_root() { out=$(env -u TMPDIR chroot "$root" "$@" 2>&1) || fail "$*: $out"; }
 
 # The disk stays mounted at $root until the first boot.
 new_machine() { # further packages

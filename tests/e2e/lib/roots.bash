@@ -15,7 +15,8 @@ halt() {                                # its first process, name
     groups | while read -r group; do find "$group/$2" -depth -type d -exec rmdir {} + 2>/dev/null; done
 }
 apt_in() { # root, arguments
-    chroot "$1" env DEBIAN_FRONTEND=noninteractive apt-get -q -y --no-install-recommends "${@:2}" >"$work/log" 2>&1 ||
+    chroot "$1" env -u TMPDIR DEBIAN_FRONTEND=noninteractive \
+        apt-get -q -y --no-install-recommends "${@:2}" >"$work/log" 2>&1 ||
         fail "apt-get ${*:2}: $(tail -n 20 "$work/log")"
 }
 install_with() { apt_in "$1" install "${@:2}"; } # root, packages
