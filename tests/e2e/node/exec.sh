@@ -255,7 +255,12 @@ for flags in -i -it; do
     until_output 20 "exec $flags runs" begun cat "$work/left$flags"
     kill -9 "$!"
     wait "$!" 2>/dev/null
-    until_true 20 "exec $flags finishes" kubectl exec p -- test -e "/tmp/finished$flags"
+    if on_containerd && [[ $(containerd --version) != *" "?(v)1.* ]]; then # which kills it, also under a kubelet
+        until_true 20 "exec $flags is killed" kubectl exec p -- sh -c '! ps | grep -q "/tmp/finishe[d]"'
+        kubectl exec p -- test ! -e "/tmp/finished$flags" || fail "exec $flags has finished"
+    else
+        until_true 20 "exec $flags finishes" kubectl exec p -- test -e "/tmp/finished$flags"
+    fi
 done
 if ! on_containerd; then
     # Nobody reads that input: it is held back on the way. What the client's own kernel still holds when it is killed hides its
