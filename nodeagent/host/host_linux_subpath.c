@@ -244,12 +244,20 @@ static int machine_mount_get(int machine, struct part *p, struct err *reterr)
     return rv < 0 ? rv : tree;
 }
 
-static int mount_restrict(int tree, unsigned restrictions, struct err *reterr)
+static uint64_t attributes_of(int64_t restrictions)
 {
-    struct mount_attr attributes = {.attr_set = ((restrictions & HOST_NO_EXEC) != 0 ? MOUNT_ATTR_NOEXEC : 0) |
-                                                ((restrictions & HOST_NO_SUID) != 0 ? MOUNT_ATTR_NOSUID : 0) |
-                                                ((restrictions & HOST_NO_DEVICES) != 0 ? MOUNT_ATTR_NODEV : 0)};
-    if (restrictions != 0 && mount_setattr(tree, "", AT_EMPTY_PATH, &attributes, sizeof attributes) != 0)
+    return ((restrictions & HOST_NO_EXEC) != 0 ? MOUNT_ATTR_NOEXEC : 0U) |
+           ((restrictions & HOST_NO_SUID) != 0 ? MOUNT_ATTR_NOSUID : 0U) |
+           ((restrictions & HOST_NO_DEVICES) != 0 ? MOUNT_ATTR_NODEV : 0U);
+}
+
+/* The part's "restrictions" are set, and those in "lifted" are cleared. */
+static int mount_restrict(int tree, const struct json *entry, struct err *reterr)
+{
+    struct mount_attr attributes = {.attr_set = attributes_of(json_int_at(entry, "restrictions", 0)),
+                                    .attr_clr = attributes_of(json_int_at(entry, "lifted", 0))};
+    if ((attributes.attr_set | attributes.attr_clr) != 0 &&
+        mount_setattr(tree, "", AT_EMPTY_PATH, &attributes, sizeof attributes) != 0)
         return err_set_errno(reterr, errno, "set its mount options");
     return 0;
 }
@@ -284,7 +292,7 @@ static int bind_below(struct json_doc *d, const struct json *entry, int machine,
         .root = json_string_at(entry, "root").data, .path = json_string_at(entry, "path").data, .place = -1, .doc = d};
     int tree SCOPED_FD = shared ? machine_mount_get(machine, &p, reterr) : mount_get(&p, reterr);
 
-    int rv = tree < 0 ? tree : mount_restrict(tree, (unsigned)json_int_at(entry, "restrictions", 0), reterr);
+    int rv = tree < 0 ? tree : mount_restrict(tree, entry, reterr);
     if (rv == 0 && json_bool_at(entry, "slave", false))
         rv = mount_make_slave(tree, reterr);
     if (rv == 0 && p.options != NULL && !shared && machine >= 0)

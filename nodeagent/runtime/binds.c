@@ -57,6 +57,12 @@ static bool is_sealed_by_shim(const struct binds *b, const struct pod_mount *m)
     return m->recursive != POD_RECURSIVE_NEVER && !b->restricts_sources;
 }
 
+const char *binds_part_add(struct binds *b, struct json *part)
+{
+    json_append(b->subpaths, part);
+    return arena_printf(b->arena, "%s/" HOST_SUBPATHS "/%zu", b->directory, json_size(b->subpaths) - 1);
+}
+
 /* Lists a source for the shim to mount: a subPath of the volume, a path in the host's mount namespace, or one that
  * gets restrictions. */
 static int sub_path_list(struct binds *b, const struct pod_mount *m, const struct pod_volume *real, bool is_of_host,
@@ -85,8 +91,7 @@ static int sub_path_list(struct binds *b, const struct pod_mount *m, const struc
     json_set_int(b->doc, asked, "restrictions", option_restrictions(real));
     json_set_str(b->doc, part, "target", m->path);
 
-    *source = arena_printf(b->arena, "%s/" HOST_SUBPATHS "/%zu", b->directory, json_size(b->subpaths));
-    json_append(b->subpaths, part);
+    *source = binds_part_add(b, part);
     return 0;
 }
 
@@ -285,7 +290,7 @@ static int list_write(const struct binds *b, const char *name, const struct json
     return host_json_write(arena_printf(b->arena, "%s/%s.json", b->directory, name), list, 0640, reterr);
 }
 
-static int volumes_bind(struct binds *b, struct err *reterr)
+static int volumes_and_devices_bind(struct binds *b, struct err *reterr)
 {
     int rv = 0;
     b->doc = json_doc_new();
@@ -303,6 +308,8 @@ static int volumes_bind(struct binds *b, struct err *reterr)
         rv = bind_volume(b, &volumes, &b->container->mounts[i], reterr);
     for (size_t i = 0; i < b->container->device_count && rv == 0; i++)
         rv = add_device(b, &volumes, &b->container->devices[i], reterr);
+    if (rv == 0)
+        rv = device_binds_add(b, reterr);
     if (rv == 0)
         rv = list_write(b, HOST_SUBPATHS, b->subpaths, reterr);
     if (rv == 0)
@@ -374,9 +381,7 @@ int binds_build(struct binds *b, struct err *reterr)
     b->image_volumes = arena_alloc(b->arena, json_size(image_volumes) * sizeof *b->image_volumes);
     b->written = arena_alloc(b->arena, b->container->mount_count * sizeof *b->written);
     b->devices = arena_alloc(b->arena, (b->container->device_count + of_devices + 1) * sizeof *b->devices);
-    int rv = volumes_bind(b, reterr);
-    if (rv == 0)
-        rv = device_binds_add(b, reterr);
+    int rv = volumes_and_devices_bind(b, reterr);
     struct buf mounts = {0};
     const unsigned shm_restrictions =
         b->pod->host_ipc ? host_restrictions(b->shm, &mounts) : HOST_NO_EXEC | HOST_NO_SUID | HOST_NO_DEVICES;

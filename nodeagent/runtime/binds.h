@@ -49,4 +49,7 @@ struct binds {
 int binds_build(struct binds *b, struct err *reterr);
 bool binds_is_read_only(const struct pod_mount *m, const struct pod_volume *real);
 
+/* For device_binds.c: adds an entry to the list HOST_SUBPATHS, and returns the path at which the shim mounts it. */
+const char *binds_part_add(struct binds *b, struct json *part);
+
 #endif

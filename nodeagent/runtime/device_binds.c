@@ -60,6 +60,24 @@ static void options_inherit(struct oci_bind *bind, const struct json *options, s
     bind->read_only_filesystem = host_filesystem_is_read_only(bind->source, mount_table);
 }
 
+/* crun 1.27 to 1.29 keep the restrictions of a read-only mount's source. So the shim mounts a copy without them. */
+static void source_unrestrict(struct binds *b, struct oci_bind *bind, struct buf *mount_table)
+{
+    if (is_for_cri(b) || !bind->read_only)
+        return;
+    const unsigned lifted = host_restrictions(bind->source, mount_table) & ~bind->restrictions;
+    if (lifted == 0)
+        return;
+
+    struct json *part = json_new_object(b->doc);
+    json_set_str(b->doc, part, "volume", bind->target);
+    json_set_str(b->doc, part, "root", bind->source);
+    json_set_str(b->doc, part, "path", "");
+    json_set_bool(b->doc, part, "slave", true);
+    json_set_int(b->doc, part, "lifted", lifted);
+    bind->source = binds_part_add(b, part);
+}
+
 /* As under a kubelet, a volume at the same path wins, and a missing source is created. */
 static int plugin_mount_add(struct binds *b, const struct json *m, struct buf *mount_table, struct err *reterr)
 {
@@ -70,6 +88,7 @@ static int plugin_mount_add(struct binds *b, const struct json *m, struct buf *m
     const int rv = host_stat(bind.source, &st) == ERR_NOT_FOUND ? host_mkdirs(bind.source, 0755, reterr) : 0;
 
     options_inherit(&bind, NULL, mount_table);
+    source_unrestrict(b, &bind, mount_table);
     bind_put(b, bind, false);
     return rv;
 }
@@ -94,8 +113,10 @@ static int cdi_mount_add(struct binds *b, const struct json *m, struct buf *moun
     if (json_has(options, "slave") || json_has(options, "rslave"))
         bind.propagation = POD_MOUNTS_FROM_NODE;
     bind.restrictions = restrictions_named(options, "noexec", "nosuid", "nodev");
-    if (bind.filesystem == NULL)
+    if (bind.filesystem == NULL) {
         options_inherit(&bind, options, mount_table);
+        source_unrestrict(b, &bind, mount_table);
+    }
     bind_put(b, bind, true);
     return 0;
 }
