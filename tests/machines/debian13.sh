@@ -35,6 +35,7 @@ copy_tests() {
     local release=$root$repository/build/release
     mkdir -p "$release" && ln -s /usr/lib/keelson "$release/bin" &&
         cp -a --parents tests tools examples nodeagent/pause netproxy/ingress VERSION "$root$repository" &&
+        cp "$(node -p process.execPath)" "$root/usr/local/bin/node" &&
         cp "$kubectl_program" "$root/usr/local/bin/kubectl" || fail "copy the tests"
     in_root env -C "$repository" tools/images.sh build/images
 }
