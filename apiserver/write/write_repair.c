@@ -36,17 +36,13 @@ static bool has_same_metadata(const struct json *a, const struct json *b)
     return json_equal(labels_without_platform(d, a), labels_without_platform(d, b));
 }
 
-static bool is_own(const struct api_request *r)
-{
-    SCOPED_TEXT char *own = mem_printf("system:node:%.*s", SLICE_ARGS(buf_slice(&r->write->name)));
-    return slice_is(r->user.name, own) && user_in_group(&r->user, SLICE("system:nodes"));
-}
-
 static bool is_heartbeat(const struct api_request *r)
 {
     const struct write *w = r->write;
     const struct json *now = w->result.draft != NULL ? w->result.draft : w->result.object;
-    return is_own(r) && w->tree != NULL && has_same_metadata(w->tree, now);
+    SCOPED_TEXT char *own = mem_printf("system:node:%.*s", SLICE_ARGS(buf_slice(&w->name)));
+    return slice_is(r->user.name, own) && user_in_group(&r->user, SLICE("system:nodes")) && w->tree != NULL &&
+           has_same_metadata(w->tree, now);
 }
 
 bool repair_outlasts_webhook(const struct api_request *r)
@@ -54,8 +50,8 @@ bool repair_outlasts_webhook(const struct api_request *r)
     const struct write *w = r->write;
     const bool is_master = user_in_group(&r->user, SLICE("system:masters"));
 
-    if (r->route.kind == &kind_lease) /* a joining master claims its name, and a node stays Ready */
-        return (is_master || is_own(r)) && slice_is(r->route.namespace, "kube-node-lease");
+    if (r->route.kind == &kind_lease) /* a joining master claims its name */
+        return is_master && slice_is(r->route.namespace, "kube-node-lease");
     if (r->route.kind == &kind_configmap) /* a witness cannot repeat this write later */
         return is_master && w->kind != WRITE_DELETE && slice_is(write_system_name(r), HOST_RESERVED_NAMES);
     if (r->route.kind != &kind_node || w->kind == WRITE_DELETE || w->kind == WRITE_CONNECT)

@@ -118,7 +118,7 @@ expect "a node's label" "$down" "$(put_status '.metadata.labels.a = "b"' "${as_n
 expect "its annotation" "$down" "$(put_status '.metadata.annotations.a = "b"' "${as_node[@]}")"
 expect "its finalizer" "$down" "$(put_status '.metadata.finalizers = ["example.com/a"]' "${as_node[@]}")"
 expect "its status alone passes" '"kind":"Node"' "$(put_status . "${as_node[@]}")"
-expect "its Lease passes" annotated "$(try -n kube-node-lease annotate lease h2 a=b "${as_node[@]}")"
+is_gone -n kube-node-lease lease h2 || fail "its Lease has passed, although its status stands in for it"
 join=("${node[@]/$network.1:/$network.2:}" --host n1)
 is_refused "$down" 3 "${join[@]}"
 
