@@ -217,3 +217,9 @@ void agent_runtime_free(struct nodeagent *a)
     mem_free(a->runtime.impl);
     mem_free(a->cgroup_root);
 }
+
+struct runtime_usage agent_runtime_usage(UNUSED const struct nodeagent *a, UNUSED const char *uid,
+                                         UNUSED const char *container)
+{
+    return (struct runtime_usage){};
+}
