@@ -447,7 +447,7 @@ static void forward_ask(struct forward *f)
     const uint64_t now_ms = clock_monotonic_ms(&d->env->clock), waited_ms = now_ms - f->began_ms;
     const unsigned hopes = count_hopes(f, UINT_MAX);
     if (waited_ms >= DNS_FORWARD_WAIT_MS || hopes == 0 || d->close.begun) {
-        g->lost += g->lost < LOST_QUESTIONS && waited_ms >= DNS_FORWARD_WAIT_MS && f->declined.size == 0;
+        g->lost += g->lost < LOST_QUESTIONS && f->declined.size == 0; /* also after ICMP errors, which hosts ration */
         if (f->declined.size > 0)
             remember(f, buf_slice(&f->declined));
         forward_fail(f);
