@@ -51,6 +51,9 @@ before=$(<"$work/1/cluster.json")
 ! out=$(own 1 config apply "$work/config" 2>&1) || fail "keelson config apply goes on: $out"
 expect "the backup command" "backup.command: .* would begin the upgrade" "${out//$'\n'/ }"
 refuse "the setting in the file" NetworkPolicy "$out"
+own 1 config show >"$work/config" || fail "keelson config show"
+! out=$(own 1 config apply "$work/config" 2>&1) || fail "the output of keelson config show is applied: $out"
+expect "both findings" "NetworkPolicy closed/deny: .* backup.command: " "${out//$'\n'/ }"
 [ "$(<"$work/1/cluster.json")" = "$before" ] || fail "keelson config apply has changed cluster.json"
 
 step "the choices end the findings on all masters, and netproxy restarts with the node agent"

@@ -191,11 +191,18 @@ static void print_changes(const struct cluster *c, const struct cluster *wanted,
 
 /* --- the command --- */
 
-static void print_settings(const struct cluster *c)
+/* Before an upgrade its defaults are not in effect, and applying the output must not count as choosing them. */
+static int print_settings(const struct config *g, const struct cluster *c, bool is_installed, struct err *reterr)
 {
-    SCOPED(buf_release) struct buf text = {0};
-    config_print(c, &text);
+    SCOPED(buf_release) struct buf omitted = {}, text = {};
+    const int rv =
+        is_installed && reconfigure_runs_other_release(c, "apiserver") ? review_unchosen(c, g, &omitted, reterr) : 0;
+    if (rv != 0)
+        return rv;
+
+    config_print(c, omitted.data, &text);
     (void)fputs(text.data, stdout);
+    return 0;
 }
 
 /* Waits for a change that is in progress: the supervisor's, or that of a command that has lost its terminal. */
@@ -286,10 +293,8 @@ static int run(const char *verb, const struct config *g, const char *directory, 
         rv = refuse_losses(g, &c, &wanted, reterr);
     if (rv != 0)
         return rv;
-    if (shows) {
-        print_settings(&wanted);
-        return 0;
-    }
+    if (shows)
+        return print_settings(g, &wanted, is_installed, reterr);
     if (is_installed && g->file != NULL && !applies)
         print_changes(&c, &wanted, true);
     rv = applies ? apply(&c, g, reterr) : 0;

@@ -509,7 +509,7 @@ static void put_items(const struct setting *s, struct slice list, struct buf *ou
     }
 }
 
-void config_print(const struct cluster *c, struct buf *out)
+void config_print(const struct cluster *c, const char *omitted, struct buf *out)
 {
     struct slice last_group = {0};
     SCOPED(buf_release) struct buf value = {0};
@@ -518,7 +518,8 @@ void config_print(const struct cluster *c, struct buf *out)
         const struct slice group = strchr(s->key, '.') == NULL ? SLICE("") : slice_cut(&name, '.');
         buf_reset(&value);
         setting_get(s, c, &value);
-        if (s->size == 0 || (s->roles & host_roles(c)) == 0 || (s->scope == SCOPE_IDENTITY && value.size == 0))
+        if (s->size == 0 || (s->roles & host_roles(c)) == 0 || (s->scope == SCOPE_IDENTITY && value.size == 0) ||
+            list_has(omitted, slice_str(s->key)))
             continue;
         if (group.size > 0 && !slice_equal(group, last_group))
             buf_printf(out, "%.*s:\n", SLICE_ARGS(group));

@@ -44,6 +44,6 @@ bool config_is_from_kubeadm(const struct cluster *c);
 int config_check_dropped(const struct config *g, const struct cluster *c, const struct json *encryption,
                          struct buf *out_flags, struct err *reterr);
 /* Prints the effective settings of this host as a configuration file. */
-void config_print(const struct cluster *c, struct buf *out);
+void config_print(const struct cluster *c, const char *omitted, struct buf *out); /* `omitted` is a list of keys */
 
 #endif

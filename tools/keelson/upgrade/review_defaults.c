@@ -186,38 +186,46 @@ static int find_egress_policies(const struct cluster *c, struct api *api, struct
 
 /* --- all --- */
 
-static bool is_unchosen(const struct json *stored, const struct config *chosen, const char *key)
+int review_unchosen(const struct cluster *c, const struct config *chosen, struct buf *out, struct err *reterr)
 {
-    return older_forms_turns_on(stored, NULL, key) &&
-           (chosen == NULL || config_value(chosen, setting_find(key)) == NULL);
+    static const char *const keys[] = {"policiesCoverNode", "archive.copy"};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf text = {};
+    SCOPED_TEXT char *file = mem_printf("%s/cluster.json", c->directory);
+    struct json *stored = NULL;
+    int rv = text_file_read(file, &text, reterr);
+    if (rv == 0)
+        rv = older_forms_parse(d, buf_slice(&text), &stored, reterr);
+
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(keys); i++)
+        if (older_forms_turns_on(stored, NULL, keys[i]) &&
+            (chosen == NULL || config_value(chosen, setting_find(keys[i])) == NULL))
+            list_append(out, slice_str(keys[i]));
+    return rv;
 }
 
 int review_defaults(const struct cluster *c, const struct config *chosen, struct api *api, struct buf *out,
                     struct err *reterr)
 {
     SCOPED_DOC struct json_doc *d = json_doc_new();
-    SCOPED(buf_release) struct buf text = {};
-    SCOPED_TEXT char *file = mem_printf("%s/cluster.json", c->directory);
+    SCOPED(buf_release) struct buf unchosen = {};
     struct cluster_settings published = {};
-    struct json *stored = NULL;
     int rv = find_shared_hosts(api, out, reterr);
     if (rv == 0)
         rv = find_global_guard(api, out, reterr);
     if (rv == 0)
-        rv = text_file_read(file, &text, reterr);
-    if (rv == 0)
-        rv = older_forms_parse(d, buf_slice(&text), &stored, reterr);
+        rv = review_unchosen(c, chosen, &unchosen, reterr);
     if (rv != 0)
         return rv;
 
-    const bool may_cover = !c->disable_network_policy && is_unchosen(stored, chosen, "policiesCoverNode"),
-               may_copy = c->backup_command[0] != '\0' && is_unchosen(stored, chosen, "archive.copy");
+    const bool may_cover = !c->disable_network_policy && list_has(unchosen.data, SLICE("policiesCoverNode")),
+               may_copy = c->backup_command[0] != '\0' && list_has(unchosen.data, SLICE("archive.copy"));
     if (c->installed && (may_cover || may_copy)) /* the choice may have been applied on another master */
         rv = cluster_settings_fetch(api, c, d, &published, reterr);
 
-    if (rv == 0 && may_cover && older_forms_turns_on(stored, published.settings, "policiesCoverNode"))
+    if (rv == 0 && may_cover && older_forms_turns_on(NULL, published.settings, "policiesCoverNode"))
         rv = find_egress_policies(c, api, out, reterr);
-    if (rv == 0 && may_copy && older_forms_turns_on(stored, published.settings, "archive.copy"))
+    if (rv == 0 && may_copy && older_forms_turns_on(NULL, published.settings, "archive.copy"))
         buf_append_str(out, "backup.command: it would also get the archive's files, and overwrite the backup unless it "
                             "keeps each file's name: choose archive.copy with keelson config apply\n");
     return rv;

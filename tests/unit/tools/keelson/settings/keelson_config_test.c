@@ -205,7 +205,7 @@ static void every_form_keeps_the_settings(void **state)
     for (int plain = 0; plain < 2; plain++) {
         plan_configured_host(&c, plain ? "" : everything);
         buf_reset(&text);
-        config_print(&c, &text);
+        config_print(&c, "", &text);
         plan_configured_host(&back, text.data);
         assert_same_settings(&c, &back);
         buf_reset(&text);
