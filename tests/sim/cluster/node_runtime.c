@@ -248,3 +248,9 @@ void agent_runtime_free(struct nodeagent *a)
 }
 void agent_runtime_close(struct nodeagent *a, UNUSED void (*closed)(void *arg)) { agent_runtime_free(a); }
 void agent_runtime_report_close(struct nodeagent *a, UNUSED void (*closed)(void *arg)) { agent_runtime_free(a); }
+
+struct runtime_usage agent_runtime_usage(UNUSED const struct nodeagent *a, UNUSED const char *uid,
+                                         UNUSED const char *container)
+{
+    return (struct runtime_usage){};
+}

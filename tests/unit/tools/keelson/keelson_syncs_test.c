@@ -36,12 +36,12 @@
 /* NOLINTEND(bugprone-suspicious-include) */
 
 UNLINKED(api_await, api_close, api_get, api_open, api_patch_key, api_request, backup_key_bytes, certificate_due_s,
-         certificate_late_s, certificates_lock, certificates_renew, epoch_of, epoch_seen, host_output, install_advice,
-         lineage_read, lineage_save, member_end, member_is, members_ask, members_do, members_fetch, members_fetch_at,
-         members_move, members_remove, membership_can_lose, membership_host, membership_own, monotonic_ms,
-         obsolete_masters_notify, obsolete_masters_successor, process_state, random_bytes, reserved_remove,
-         reserved_set, sleep_ms, store_addresses_add, store_addresses_add_own, store_files_read, unfinished_is,
-         unfinished_refuse);
+         certificate_late_s, certificates_lock, certificates_renew, epoch_of, epoch_seen, haproxies_end, host_output,
+         install_advice, lineage_read, lineage_save, member_end, member_is, members_ask, members_do, members_fetch,
+         members_fetch_at, members_move, members_remove, membership_can_lose, membership_host, membership_own,
+         monotonic_ms, obsolete_masters_notify, obsolete_masters_successor, process_state, random_bytes,
+         reserved_remove, reserved_set, sleep_ms, store_addresses_add, store_addresses_add_own, store_files_read,
+         unfinished_is, unfinished_refuse);
 
 static const struct cluster master = {.directory = ".",
                                       .installed = true,
