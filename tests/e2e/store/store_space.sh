@@ -43,9 +43,13 @@ stays_full() {
     state=$(curl -fs http://127.0.0.1:24213/metrics | sed -n 's/^raftstore_state_bytes //p')
     ! put_big $((++n)) && grep -q "$refusal" "$dir/err" && [ ${#files[@]} -le 3 ] && ((free < state + (18 << 20)))
 }
-empty() { # deletes, compacts
+empty() { # deletes, compacts. "quota": the store then compacts by itself too, and may be first
+    local revision
     [ "$(rs del big/ --prefix)" -gt 0 ] || fail "deleting while full"
-    rs compact "$(rs get big/ --prefix -w fields | grep '"Revision"' | cut -d' ' -f3)" >/dev/null || fail "compaction while full"
+    revision=$(rs get big/ --prefix -w fields | grep '"Revision"' | cut -d' ' -f3)
+    rs compact "$revision" >/dev/null 2>"$dir/err" ||
+        { [ "${1:-}" = quota ] && grep -q "the oldest readable is $revision\$" "$dir/err"; } ||
+        fail "compaction while full: $(cat "$dir/err")"
 }
 
 mkdir "$dir/small"
@@ -123,6 +127,6 @@ wait "${pids[member]}" || fail "no clean end"
 
 start --data "$dir/quota" --quota-bytes 8m
 fill
-empty
+empty quota
 await "writes are taken again below the quota" put_big again
 ok "a quota on the state, likewise"
