@@ -16,6 +16,6 @@ extern const struct grpc_method cri_version, cri_status, cri_runtime_config, cri
     cri_container_stop, cri_container_remove, cri_container_status, cri_container_list, cri_container_update,
     cri_container_reopen_log, cri_container_stats, cri_exec_sync, cri_exec, cri_attach, cri_port_forward;
 extern const struct grpc_method cri_image_list, cri_image_status, cri_image_pull, cri_image_remove, cri_image_disk;
-extern const struct grpc_method containerd_plugins; /* of its introspection service */
+extern const struct grpc_method containerd_plugins; /* a method of its introspection service */
 
 #endif

@@ -244,9 +244,8 @@ static bool same_sets(const struct object *a, const struct object *b)
 static bool same_references(const struct cache *c, const struct object *old, const struct object *new)
 {
     const struct place *p = old->place;
-    SCOPED(buf_release)
-    struct buf before = p->count > p->plain ? references_of(c, old) : (struct buf){0},
-               now = references_of(c, new);
+    SCOPED(buf_release) struct buf before = p->count > p->plain ? references_of(c, old) : (struct buf){0};
+    SCOPED(buf_release) struct buf now = references_of(c, new);
     return slice_equal(buf_slice(&before), buf_slice(&now));
 }
 
