@@ -30,7 +30,7 @@ struct stateful {
     int64_t start, end; /* the wanted ordinals; `end` is exclusive */
     int64_t partition, unavailable, min_ready_s;
     int64_t not_reached; /* without `rollingUpdate`: the number of members that an update has not reached */
-    bool ordered, has_max_unavailable;
+    bool ordered;
 };
 
 /* --- keys --- */
@@ -140,10 +140,10 @@ static void create(struct stateful *s, int64_t ordinal)
     const bool new_claims = s->plan->count > before;
     if (!is_name_taken(s, ordinal)) /* else another's pod may use the claims */
         (void)statefulset_retain(s->view, s->plan, s->set, &(struct retention){.ordinal = ordinal});
-    char *made = arena_printf(&s->plan->arena, "create Pod %.*s-%lld in StatefulSet %.*s successful", SLICE_ARGS(set),
+    char *made = arena_printf(&s->plan->arena, "Create Pod %.*s-%lld in StatefulSet %.*s successful", SLICE_ARGS(set),
                               (long long)ordinal, SLICE_ARGS(set));
     char *failed =
-        arena_printf(&s->plan->arena, "create Pod %.*s-%lld in StatefulSet %.*s failed error: ", SLICE_ARGS(set),
+        arena_printf(&s->plan->arena, "Create Pod %.*s-%lld in StatefulSet %.*s failed error: ", SLICE_ARGS(set),
                      (long long)ordinal, SLICE_ARGS(set));
     plan_create(s->plan, "pods", json_string_at(s->set, "metadata.namespace"),
                 statefulset_pod(d, s->set, revision_template(s->plan, r), r->object->name, ordinal));
@@ -153,15 +153,17 @@ static void create(struct stateful *s, int64_t ordinal)
         plan_waits(s->plan); /* no pod if a claim is refused */
 }
 
-/* Services select a single member by this label. */
+/* Services select a single member by this label. As in Kubernetes, the index label returns only together with it. */
 static void restore_name_label(struct stateful *s, const struct object *pod)
 {
     if (slice_equal(object_label(pod, SLICE(STATEFULSET_NAME_LABEL)), pod->name) || !has_capacity(s))
         return;
     struct json *labels = json_new_object(s->plan->doc);
     json_set_string(s->plan->doc, labels, STATEFULSET_NAME_LABEL, pod->name);
+    json_set_str(s->plan->doc, labels, STATEFULSET_INDEX_LABEL,
+                 arena_printf(&s->plan->arena, "%lld", (long long)statefulset_ordinal(s->set, pod)));
     plan_patch_metadata(s->plan, "pods", pod, "labels", labels);
-    char *message = arena_printf(&s->plan->arena, "update Pod %.*s in StatefulSet %.*s successful",
+    char *message = arena_printf(&s->plan->arena, "Update Pod %.*s in StatefulSet %.*s successful",
                                  SLICE_ARGS(pod->name), SLICE_ARGS(json_string_at(s->set, "metadata.name")));
     plan_told(s->plan,
               &(struct plan_told){s->set, "statefulset-controller", "SuccessfulUpdate", message, false, NULL, NULL});
@@ -173,7 +175,7 @@ static void delete(struct stateful *s, const struct object *pod)
     if (pod->deleting || !has_capacity(s))
         return;
     plan_delete_member(s->plan, "pods", pod, "", s->set);
-    char *message = arena_printf(&s->plan->arena, "delete Pod %.*s in StatefulSet %.*s successful",
+    char *message = arena_printf(&s->plan->arena, "Delete Pod %.*s in StatefulSet %.*s successful",
                                  SLICE_ARGS(pod->name), SLICE_ARGS(set));
     plan_told(s->plan,
               &(struct plan_told){s->set, "statefulset-controller", "SuccessfulDelete", message, false, NULL, NULL});
@@ -257,28 +259,20 @@ static int64_t count_unavailable(struct stateful *s)
     return count;
 }
 
-/* Deletes pods of an older template, the highest ordinal first, up to maxUnavailable. If that is set, the unavailable
- * members with lower ordinals count too. */
+/* Deletes pods of an older template, the highest ordinal first, while fewer than maxUnavailable members are
+ * unavailable. Deleting an unavailable pod costs nothing, and lets a new template repair it. With ordered management,
+ * all members are available here. */
 static void update(struct stateful *s)
 {
-    int64_t missing = 0, above = s->end;
-    int64_t spare = s->unavailable - (s->has_max_unavailable ? count_unavailable(s) : 0);
+    int64_t spare = s->unavailable - count_unavailable(s);
     for (size_t i = s->count; i-- > 0;) {
         const struct member *m = &s->members[i];
-        if (!is_wanted(s, m) || m->ordinal < s->start + s->partition)
+        if (!is_wanted(s, m) || m->ordinal < s->start + s->partition || is_of(m->pod, s->update))
             continue;
-        missing += above - m->ordinal - 1; /* with parallel management, members may be still to be created */
-        above = m->ordinal;
-        if (missing >= s->unavailable)
-            return;
-        if (!is_of(m->pod, s->update) && !m->pod->deleting) {
-            if (is_healthy(s, m->pod) && spare-- <= 0)
-                return;
+        if (m->pod->ended)
+            continue; /* fill has deleted it */
+        if (!is_healthy(s, m->pod) || spare-- > 0)
             delete(s, m->pod);
-            missing++;
-        } else {
-            missing += !is_healthy(s, m->pod);
-        }
     }
 }
 
@@ -327,13 +321,11 @@ static bool has_pods(const void *arg, const struct revision *one)
 static void read_spec(struct stateful *s)
 {
     const struct json *rolling = json_at(s->set, "spec.updateStrategy.rollingUpdate");
-    const struct json *unavailable = json_get(rolling, "maxUnavailable");
     int64_t replicas = json_int_at(s->set, "spec.replicas", 1);
     s->start = json_int_at(s->set, "spec.ordinals.start", 0);
     s->end = s->start + replicas;
     s->partition = json_int_at(rolling, "partition", 0);
-    s->has_max_unavailable = unavailable != NULL;
-    s->unavailable = MAX(count_or_percent(unavailable, replicas, false), (int64_t)1);
+    s->unavailable = MAX(count_or_percent(json_get(rolling, "maxUnavailable"), replicas, false), (int64_t)1);
     s->min_ready_s = json_int_at(s->set, "spec.minReadySeconds", 0);
     s->ordered = !slice_is(json_string_at(s->set, "spec.podManagementPolicy"), "Parallel");
     s->update = s->revisions.update;

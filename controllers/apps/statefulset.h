@@ -10,6 +10,7 @@
 
 #define STATEFULSET_REVISION_LABEL "controller-revision-hash"
 #define STATEFULSET_NAME_LABEL "statefulset.kubernetes.io/pod-name"
+#define STATEFULSET_INDEX_LABEL "apps.kubernetes.io/pod-index"
 
 /* The ordinal in a pod's name; -1 if the pod is not named after the set. */
 int64_t statefulset_ordinal(const struct json *set, const struct object *pod);

@@ -76,7 +76,7 @@ struct json *statefulset_pod(struct json_doc *d, const struct json *set, const s
     json_set_str(d, metadata, "name", name);
     json_set_string(d, metadata, "generateName", slice_of(name, strlen(name) - strlen(index)));
     json_set_str(d, labels, STATEFULSET_NAME_LABEL, name);
-    json_set_str(d, labels, "apps.kubernetes.io/pod-index", index);
+    json_set_str(d, labels, STATEFULSET_INDEX_LABEL, index);
     json_set_string(d, labels, STATEFULSET_REVISION_LABEL, revision);
     json_set_str(d, spec, "hostname", name);
     if (service.size > 0)
@@ -130,7 +130,7 @@ bool statefulset_claims(const struct view *v, struct plan *p, const struct json 
             return false;
         if (claim != NULL && claim->deleting) {
             const char *why =
-                arena_printf(&p->arena, "create Pod %s in StatefulSet %.*s failed error: pvc %s is being deleted",
+                arena_printf(&p->arena, "Create Pod %s in StatefulSet %.*s failed error: pvc %s is being deleted",
                              member, SLICE_ARGS(owner), name);
             plan_event_once(p, set, COMPONENT, "Warning", "FailedCreate", why, v->wall_us);
             return false;
@@ -139,10 +139,10 @@ bool statefulset_claims(const struct view *v, struct plan *p, const struct json 
             continue;
         if (!plan_has_capacity(p, PLAN_ACTIONS_MAX))
             return false;
-        char *made = arena_printf(&p->arena, "create Claim %s Pod %.*s-%lld in StatefulSet %.*s success", name,
+        char *made = arena_printf(&p->arena, "Create Claim %s Pod %.*s-%lld in StatefulSet %.*s success", name,
                                   SLICE_ARGS(owner), (long long)ordinal, SLICE_ARGS(owner));
         char *failed =
-            arena_printf(&p->arena, "create Claim %s for Pod %.*s-%lld in StatefulSet %.*s failed error: ", name,
+            arena_printf(&p->arena, "Create Claim %s for Pod %.*s-%lld in StatefulSet %.*s failed error: ", name,
                          SLICE_ARGS(owner), (long long)ordinal, SLICE_ARGS(owner));
         plan_create(p, "persistentvolumeclaims", json_string_at(set, "metadata.namespace"),
                     new_claim(p->doc, set, i.value, name));

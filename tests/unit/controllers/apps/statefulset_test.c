@@ -213,9 +213,50 @@ static void updates_within_max_unavailable(void **state)
     add_pod(f, "db-3", "x", "Running", false);
     assert_plan(reconcile(f, f->new), "-db-3 -db-2");
     add_pod(f, "db-0", "x", "Pending", false);
-    assert_plan(reconcile(f, f->new), "-db-3");
+    assert_plan(reconcile(f, f->new), "-db-3 -db-0");
     add_pod(f, "db-1", "x", "Pending", false);
-    assert_plan(reconcile(f, f->new), "");
+    assert_plan(reconcile(f, f->new), "-db-1 -db-0");
+}
+
+/* A letter is a member: o is old and n is new, a capital is available, t is terminating and f has failed. */
+static void a_parallel_set_replaces_unavailable_old_pods_outside_its_budget(void **)
+{
+    static const struct {
+        const char *members, *rolling, *plan;
+    } cases[] = {
+        {"oOO", "\"maxUnavailable\":1", "-db-0"},
+        {"oOO", "", "-db-0"},
+        {"ooO", "\"maxUnavailable\":2", "-db-1 -db-0"},
+        {"ooo", "\"maxUnavailable\":1", "-db-2 -db-1 -db-0"},
+        {"oOn", "\"maxUnavailable\":1", "-db-0"},
+        {"oOOO", "\"maxUnavailable\":3", "-db-3 -db-2 -db-0"},
+        {"oOO", "\"maxUnavailable\":1,\"partition\":1", ""},
+        {"nOO", "", ""},
+        {"OOn", "\"maxUnavailable\":1", ""},
+        {"tOO", "\"maxUnavailable\":1", ""},
+        {"OOf", "\"maxUnavailable\":1", "-db-2"},
+        {"OON", "\"maxUnavailable\":1", "-db-1"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        SCOPED(arena_clear) struct arena a = {};
+        void *state;
+        assert_ok(setup(&state));
+        struct fixture *f = state;
+        set_spec(f, "a:2",
+                 arena_printf(&a,
+                              "\"replicas\":%zu,\"podManagementPolicy\":\"Parallel\","
+                              "\"updateStrategy\":{\"rollingUpdate\":{%s}}",
+                              strlen(cases[i].members), cases[i].rolling));
+        plan_free(reconcile(f, f->new));
+
+        for (const char *m = cases[i].members; *m != 0; m++) {
+            const char *phase = strchr("ONt", *m) != NULL ? "Running" : "Pending";
+            add_pod(f, arena_printf(&a, "db-%td", m - cases[i].members), strchr("nN", *m) != NULL ? f->new : "x",
+                    *m == 'f' ? "Failed" : phase, *m == 't');
+        }
+        assert_plan(reconcile(f, f->new), cases[i].plan);
+        assert_ok(teardown(&state));
+    }
 }
 
 /* Claims stay, or go with the pod or the set, as the set says. */
@@ -243,6 +284,19 @@ static void claims_have_owners(void **state)
     const struct json *owners = json_at(fake_plan_find(p, PLAN_PATCH, 0)->body, "metadata.ownerReferences");
     assert_slice_equal(json_string_at(json_element(owners, 0), "uid"), "u-db-1");
     assert_plan(p, "=data-db-1"); /* the pod goes when its claim knows of it */
+}
+
+static void a_member_gets_its_labels_back(void **state)
+{
+    struct fixture *f = *state;
+    set_spec(f, "a:1", "\"replicas\":1,\"ordinals\":{\"start\":7},\"updateStrategy\":{\"type\":\"OnDelete\"}");
+    add_pod(f, "db-7", "x", "Running", false);
+
+    struct plan *p = reconcile(f, f->new);
+    const struct json *labels = json_at(fake_plan_find(p, PLAN_PATCH, 0)->body, "metadata.labels");
+    assert_slice_equal(json_string(json_get(labels, "statefulset.kubernetes.io/pod-name")), "db-7");
+    assert_slice_equal(json_string(json_get(labels, "apps.kubernetes.io/pod-index")), "7");
+    plan_free(p);
 }
 
 static void strangers_stay_strangers(void **state)
@@ -327,6 +381,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(an_unhealthy_pod_waits_for_unhealthy_ones_below_it, setup, teardown),
         cmocka_unit_test_setup_teardown(the_partition_counts_from_the_first_ordinal, setup, teardown),
+        cmocka_unit_test(a_parallel_set_replaces_unavailable_old_pods_outside_its_budget),
         cmocka_unit_test(every_small_set_rolls_down_to_its_partition),
         cmocka_unit_test_setup_teardown(comes_in_order, setup, teardown),
         cmocka_unit_test_setup_teardown(comes_at_once_where_told, setup, teardown),
@@ -336,6 +391,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_stuck_update_does_not_spread, setup, teardown),
         cmocka_unit_test_setup_teardown(updates_within_max_unavailable, setup, teardown),
         cmocka_unit_test_setup_teardown(claims_have_owners, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_member_gets_its_labels_back, setup, teardown),
         cmocka_unit_test_setup_teardown(strangers_stay_strangers, setup, teardown),
     };
     return RUN_TESTS(tests);
