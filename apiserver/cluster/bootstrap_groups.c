@@ -30,6 +30,7 @@ static const struct {
     {"v1.discovery.k8s.io", 16200, 15},
     {"v1.resource.k8s.io", 16200, 21},
     {"v1.flowcontrol.apiserver.k8s.io", 16100, 21},
+    {"v1.storagemigration.k8s.io", 15800, 15},
 };
 
 const char *bootstrap_group_name(size_t at) { return at < ARRAY_LEN(groups) ? groups[at].name : NULL; }

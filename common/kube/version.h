@@ -4,7 +4,7 @@
 #define COMMON_KUBE_VERSION_H
 
 #define KUBE_MAJOR "1"
-#define KUBE_MINOR_NUMBER 36
+#define KUBE_MINOR_NUMBER 37
 #define KUBE_MINOR_OLDEST 32 /* of the released API servers, which state no version */
 
 #define KUBE_QUOTE(number) #number

@@ -18,7 +18,7 @@ unpack_project() { # name, directory in it
 render_public_objects() {
     POD=$work/pod.yaml CUSTOM=$work/custom.yaml
     unpack_project cert-manager deploy/charts/cert-manager
-    "$programs/helm-4.2.0" template cert-manager "$work/deploy/charts/cert-manager" --kube-version 1.36.0 \
+    "$programs/helm-4.2.0" template cert-manager "$work/deploy/charts/cert-manager" --kube-version 1.37.0 \
         --show-only templates/deployment.yaml >"$POD" || fail "cannot render the chart of cert-manager"
 
     unpack_project kube-prometheus manifests

@@ -129,7 +129,7 @@ static const struct type type_daemon_set_spec = {.name = "DaemonSetSpec",
                                                  .check = check_spec};
 
 static const struct field fields_daemon_set_condition[] = {
-    CONDITION_STATE_ROWS(FIELD_ZERO),
+    CONDITION_STATE_ROWS(FIELD_ZERO | FIELD_OPTIONAL),
     CONDITION_CHANGE_ROWS(3, 4, 5),
     {.name = NULL},
 };
@@ -198,7 +198,7 @@ static const struct type type_daemon_set_status = {
 
 static const struct field fields_daemon_set[] = {
     OBJECT_ROWS,
-    SPEC_ROW(type_daemon_set_spec, FIELD_ALWAYS),
+    SPEC_ROW(type_daemon_set_spec, FIELD_ALWAYS | FIELD_ZERO),
     STATUS_ROW(type_daemon_set_status, 3),
     {.name = NULL},
 };

@@ -115,7 +115,7 @@ static const struct type type_deployment_spec = {
 };
 
 static const struct field fields_deployment_condition[] = {
-    CONDITION_STATE_ROWS(FIELD_ZERO),
+    CONDITION_STATE_ROWS(FIELD_ZERO | FIELD_OPTIONAL),
     {.name = "reason", .type = FIELD_STRING, .proto = 4, .doc = "Machine-readable reason, in one word."},
     {.name = "message", .type = FIELD_STRING, .proto = 5, .doc = "Human-readable details."},
     {.name = "lastUpdateTime",
@@ -166,7 +166,7 @@ static const struct type type_deployment_status = {
 
 static const struct field fields_deployment[] = {
     OBJECT_ROWS,
-    SPEC_ROW(type_deployment_spec, FIELD_ALWAYS),
+    SPEC_ROW(type_deployment_spec, FIELD_ALWAYS | FIELD_ZERO),
     STATUS_ROW(type_deployment_status, 3),
     {.name = NULL},
 };

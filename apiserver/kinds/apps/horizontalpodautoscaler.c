@@ -519,6 +519,12 @@ static const struct type type_horizontal_pod_autoscaler_spec = {.name = "Horizon
 static const struct field fields_horizontal_pod_autoscaler_condition[] = {
     CONDITION_STATE_ROWS(FIELD_ZERO),
     CONDITION_CHANGE_ROWS(3, 4, 5),
+    {.name = "observedGeneration",
+     .type = FIELD_INT64,
+     .proto = 6,
+     .flags = FIELD_POINTER,
+     .since = 37,
+     .doc = "Generation of the autoscaler that the condition describes."},
     {.name = NULL},
 };
 static const struct type type_horizontal_pod_autoscaler_condition = {.name = "HorizontalPodAutoscalerCondition",

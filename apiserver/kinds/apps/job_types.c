@@ -5,6 +5,7 @@
 #include "apiserver/fields/go_text.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/apps/apps.h"
+#include "apiserver/kinds/shared/disabled_types.h"
 #include "apiserver/kinds/shared/types.h"
 
 #include <stdlib.h>
@@ -487,6 +488,12 @@ static const struct field fields_job_spec[] = {
      .object = &type_success_policy,
      .proto = 16,
      .doc = "When the Job succeeds before all indexes have completed."},
+    {.name = "scheduling",
+     .type = FIELD_OBJECT,
+     .object = &type_job_scheduling_configuration,
+     .proto = 17,
+     .since = SINCE_DISABLED,
+     .doc = "How its pods are scheduled as a group. The feature is disabled."},
     {.name = NULL},
 };
 const struct type type_job_spec = {.name = "JobSpec",

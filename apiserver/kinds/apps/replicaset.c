@@ -42,7 +42,7 @@ static const struct type type_replica_set_spec = {
 };
 
 static const struct field fields_replica_set_condition[] = {
-    CONDITION_STATE_ROWS(FIELD_ZERO),
+    CONDITION_STATE_ROWS(FIELD_ZERO | FIELD_OPTIONAL),
     CONDITION_CHANGE_ROWS(3, 4, 5),
     {.name = NULL},
 };
@@ -84,7 +84,7 @@ static const struct type type_replica_set_status = {
 
 static const struct field fields_replica_set[] = {
     OBJECT_ROWS,
-    SPEC_ROW(type_replica_set_spec, FIELD_ALWAYS),
+    SPEC_ROW(type_replica_set_spec, FIELD_ALWAYS | FIELD_ZERO),
     STATUS_ROW(type_replica_set_status, 3),
     {.name = NULL},
 };

@@ -4,8 +4,8 @@
 
 #include "apiserver/fields/kind.h"
 
-extern const struct kind kind_certificatesigningrequest, kind_clusterrole, kind_clusterrolebinding,
-    kind_localsubjectaccessreview, kind_role, kind_rolebinding, kind_selfsubjectaccessreview, kind_selfsubjectreview,
+extern const struct kind kind_certificatesigningrequest, kind_clusterrole, kind_clusterrolebinding, kind_clustertrustbundle,
+    kind_localsubjectaccessreview, kind_podcertificaterequest, kind_role, kind_rolebinding, kind_selfsubjectaccessreview, kind_selfsubjectreview,
     kind_selfsubjectrulesreview, kind_serviceaccount, kind_subjectaccessreview, kind_tokenrequest, kind_tokenreview;
 
 /* access_types.c */

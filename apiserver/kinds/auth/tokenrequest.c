@@ -34,6 +34,12 @@ static const struct field fields_token_request_spec[] = {
      .flags = FIELD_POINTER,
      .fallback = "3600",
      .doc = "Requested validity in seconds."},
+    {.name = "attestations",
+     .type = FIELD_RAW,
+     .shape = FIELD_MAP,
+     .proto = 5,
+     .since = SINCE_DISABLED,
+     .doc = "Claims that the token attests. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_token_request_spec = {

@@ -6,6 +6,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/core/core.h"
+#include "apiserver/kinds/shared/disabled_types.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/ip.h"
@@ -128,6 +129,12 @@ static const struct field fields_node_spec[] = {
      .list = LIST_SET,
      .patch = PATCH_MERGE,
      .check = check_ranges, .each = check_cidr, .doc = "IP ranges of the node's pods, one per IP family."},
+    {.name = "podPreemptionPolicy",
+     .type = FIELD_OBJECT,
+     .object = &type_node_pod_preemption_policy,
+     .proto = 8,
+     .since = SINCE_DISABLED,
+     .doc = "Limits of preemption on this node. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_node_spec = {
@@ -228,6 +235,12 @@ static const struct field fields_node_system_info[] = {
      .proto = 11,
      .since = 33,
      .doc = "Swap space of the node."},
+    {.name = "runningInUserNamespace",
+     .type = FIELD_BOOL,
+     .proto = 12,
+     .flags = FIELD_POINTER,
+     .since = 37,
+     .doc = "Whether the node's agent runs in a user namespace."},
     {.name = NULL},
 };
 static const struct type type_node_system_info = {

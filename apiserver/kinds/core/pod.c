@@ -5,6 +5,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/core/core.h"
+#include "apiserver/kinds/shared/disabled_types.h"
 #include "apiserver/kinds/shared/pod_rules.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
@@ -306,27 +307,6 @@ static const struct type type_pod_extended_resource_claim_status = {
     .doc = "The ResourceClaim for the extended resources of a pod.",
     .fields = fields_pod_extended_resource_claim_status};
 
-static const struct field fields_node_allocatable_resource_claim_status[] = {
-    {.name = "resourceClaimName", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Name of the claim."},
-    {.name = "containers",
-     .type = FIELD_STRING,
-     .shape = FIELD_LIST,
-     .proto = 2,
-     .list = LIST_SET,
-     .doc = "Containers that use it."},
-    {.name = "resources",
-     .type = FIELD_QUANTITY,
-     .shape = FIELD_MAP,
-     .proto = 3,
-     .flags = FIELD_ZERO,
-     .doc = "Amounts, by resource."},
-    {.name = NULL},
-};
-static const struct type type_node_allocatable_resource_claim_status = {
-    .name = "NodeAllocatableResourceClaimStatus",
-    .doc = "Node resources that a claim provides.",
-    .fields = fields_node_allocatable_resource_claim_status};
-
 static const struct field fields_pod_status[] = {
     {.name = "phase",
      .type = FIELD_STRING,
@@ -421,8 +401,21 @@ static const struct field fields_pod_status[] = {
      .shape = FIELD_LIST,
      .object = &type_node_allocatable_resource_claim_status,
      .proto = 21,
+     .list = LIST_MAP,
+     .list_keys = "resourceClaimName",
+     .patch = PATCH_MERGE,
+     .merge_key = "resourceClaimName",
      .since = SINCE_DISABLED,
      .doc = "Node resources that its claims provide. The feature is disabled."},
+    {.name = "volumeHealth",
+     .type = FIELD_OBJECT,
+     .shape = FIELD_LIST,
+     .object = &type_pod_volume_health,
+     .proto = 22,
+     .list = LIST_MAP,
+     .list_keys = "name",
+     .since = SINCE_DISABLED,
+     .doc = "Health of its volumes. The feature is disabled."},
     {.name = NULL},
 };
 /* podIP and the first of podIPs are one thing; a client may send either. */

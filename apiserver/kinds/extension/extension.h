@@ -5,7 +5,7 @@
 #include "apiserver/fields/kind.h"
 
 extern const struct kind kind_apiservice, kind_customresourcedefinition, kind_flowschema, kind_mutatingadmissionpolicy,
-    kind_mutatingadmissionpolicybinding, kind_mutatingwebhookconfiguration, kind_prioritylevelconfiguration,
+    kind_mutatingadmissionpolicybinding, kind_mutatingwebhookconfiguration, kind_prioritylevelconfiguration, kind_storageversionmigration,
     kind_validatingadmissionpolicy, kind_validatingadmissionpolicybinding, kind_validatingwebhookconfiguration;
 
 /* jsonschema_types.c */

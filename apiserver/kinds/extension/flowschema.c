@@ -268,7 +268,7 @@ static const struct type type_flow_schema_spec = {
 };
 
 static const struct field fields_flow_schema_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .doc = "Type of the condition: Dangling."},
+    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition: Dangling."},
     {.name = "status", .type = FIELD_STRING, .proto = 2, .doc = "True, False or Unknown."},
     CONDITION_CHANGE_ROWS(3, 4, 5),
     {.name = NULL},
@@ -291,7 +291,7 @@ static const struct type type_flow_schema_status = {
 
 static const struct field fields_flow_schema[] = {
     OBJECT_ROWS,
-    SPEC_ROW(type_flow_schema_spec, FIELD_ALWAYS),
+    SPEC_ROW(type_flow_schema_spec, FIELD_ALWAYS | FIELD_ZERO),
     STATUS_ROW(type_flow_schema_status, 3),
     {.name = NULL},
 };

@@ -93,7 +93,7 @@ static const struct field fields_limited_priority_level_configuration[] = {
      .type = FIELD_OBJECT,
      .object = &type_limit_response,
      .proto = 2,
-     .flags = FIELD_ALWAYS,
+     .flags = FIELD_ALWAYS | FIELD_ZERO,
      .doc = "How requests without a free seat are handled."},
     {.name = "lendablePercent",
      .type = FIELD_INT32,
@@ -142,7 +142,7 @@ static const struct type type_priority_level_configuration_spec = {
 };
 
 static const struct field fields_priority_level_configuration_condition[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .doc = "Type of the condition."},
+    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Type of the condition."},
     {.name = "status", .type = FIELD_STRING, .proto = 2, .doc = "True, False or Unknown."},
     CONDITION_CHANGE_ROWS(3, 4, 5),
     {.name = NULL},
@@ -165,7 +165,7 @@ static const struct type type_priority_level_configuration_status = {
 
 static const struct field fields_priority_level_configuration[] = {
     OBJECT_ROWS,
-    SPEC_ROW(type_priority_level_configuration_spec, FIELD_ALWAYS),
+    SPEC_ROW(type_priority_level_configuration_spec, FIELD_ALWAYS | FIELD_ZERO),
     STATUS_ROW(type_priority_level_configuration_status, 3),
     {.name = NULL},
 };

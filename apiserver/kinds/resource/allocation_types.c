@@ -93,6 +93,13 @@ static const struct field fields_device_request_allocation_result[] = {
      .shape = FIELD_MAP,
      .proto = 10,
      .doc = "Capacity that this share uses."},
+    {.name = "skipNodeOperations",
+     .type = FIELD_STRING,
+     .shape = FIELD_LIST,
+     .proto = 11,
+     .list = LIST_SET,
+     .since = SINCE_DISABLED,
+     .doc = "Calls that the node omits. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_device_request_allocation_result = {

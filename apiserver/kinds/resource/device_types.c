@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/resource/resource_parts.h"
+#include "apiserver/kinds/shared/disabled_types.h"
 
 #include <ctype.h>
 
@@ -181,6 +182,12 @@ static const struct field fields_device_counter_consumption[] = {
      .flags = FIELD_REQUIRED,
      .check = check_counters,
      .doc = "Amounts, by name."},
+    {.name = "compatibilityGroups",
+     .type = FIELD_STRING,
+     .shape = FIELD_LIST,
+     .proto = 3,
+     .since = SINCE_DISABLED,
+     .doc = "Groups of devices that can share the counters. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_device_counter_consumption = {
@@ -212,29 +219,10 @@ static const struct field fields_device_taint[] = {
      .doc = "When it was added. The API server sets it if it is absent."},
     {.name = NULL},
 };
-static const struct type type_device_taint = {
+const struct type type_device_taint = {
     .name = "DeviceTaint",
     .doc = "Keeps a device from claims that do not tolerate it.",
     .fields = fields_device_taint,
-};
-
-static const struct field fields_node_allocatable_resource_mapping[] = {
-    {.name = "capacityKey",
-     .type = FIELD_STRING,
-     .proto = 1,
-     .flags = FIELD_POINTER,
-     .doc = "The capacity that is counted."},
-    {.name = "allocationMultiplier",
-     .type = FIELD_QUANTITY,
-     .proto = 2,
-     .flags = FIELD_POINTER,
-     .doc = "Factor for the allocated amount."},
-    {.name = NULL},
-};
-static const struct type type_node_allocatable_resource_mapping = {
-    .name = "NodeAllocatableResourceMapping",
-    .doc = "How a device counts as a resource of its node.",
-    .fields = fields_node_allocatable_resource_mapping,
 };
 
 size_t check_node_choices(struct check *c, const struct json *v, const char *empty_name, struct buf *ret_shown)
@@ -352,13 +340,13 @@ static const struct field fields_device[] = {
      .proto = 12,
      .flags = FIELD_POINTER,
      .doc = "Whether several claims can share its capacity."},
-    {.name = "nodeAllocatableResourceMappings",
+    {.name = "nodeAllocatableResources",
      .type = FIELD_OBJECT,
      .shape = FIELD_MAP,
-     .object = &type_node_allocatable_resource_mapping,
-     .proto = 13,
+     .object = &type_node_allocatable_resource,
+     .proto = 14,
      .since = SINCE_DISABLED,
-     .doc = "Resources of the node that it stands for. The feature is disabled."},
+     .doc = "Node resources that it provides or costs. The feature is disabled."},
     {.name = NULL},
 };
 const struct type type_device = {

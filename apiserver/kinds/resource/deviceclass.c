@@ -73,7 +73,7 @@ static const struct field fields_device_class[] = {
      .type = FIELD_OBJECT,
      .object = &type_device_class_spec,
      .proto = 2,
-     .flags = FIELD_ALWAYS | FIELD_ZERO,
+     .flags = FIELD_ALWAYS,
      .doc = "The devices and their settings."},
     {.name = NULL},
 };

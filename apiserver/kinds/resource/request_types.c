@@ -4,6 +4,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/kinds/resource/resource_parts.h"
+#include "apiserver/kinds/shared/disabled_types.h"
 #include "common/cel/device_selector.h"
 
 #define SELECTORS_MAX 32
@@ -256,6 +257,13 @@ static const struct field fields_exact_device_request[] = {
      .object = &type_capacity_requirements,
      .proto = 7,
      .doc = "Capacity that it needs of each device."},
+    {.name = "derivedAttributes",
+     .type = FIELD_OBJECT,
+     .shape = FIELD_LIST,
+     .object = &type_device_derived_attribute,
+     .proto = 8,
+     .since = SINCE_DISABLED,
+     .doc = "Attributes that expressions compute. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_exact_device_request = {
@@ -304,6 +312,13 @@ static const struct field fields_device_sub_request[] = {
      .object = &type_capacity_requirements,
      .proto = 7,
      .doc = "Capacity that it needs of each device."},
+    {.name = "derivedAttributes",
+     .type = FIELD_OBJECT,
+     .shape = FIELD_LIST,
+     .object = &type_device_derived_attribute,
+     .proto = 8,
+     .since = SINCE_DISABLED,
+     .doc = "Attributes that expressions compute. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_device_sub_request = {

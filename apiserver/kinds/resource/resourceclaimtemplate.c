@@ -21,7 +21,7 @@ static const struct field fields_resource_claim_template_spec[] = {
      .type = FIELD_OBJECT,
      .object = &type_resource_claim_spec,
      .proto = 2,
-     .flags = FIELD_ALWAYS | FIELD_ZERO,
+     .flags = FIELD_ALWAYS,
      .doc = "The request of the claims."},
     {.name = NULL},
 };
@@ -37,7 +37,7 @@ static const struct field fields_resource_claim_template[] = {
      .type = FIELD_OBJECT,
      .object = &type_resource_claim_template_spec,
      .proto = 2,
-     .flags = FIELD_ALWAYS | FIELD_ZERO,
+     .flags = FIELD_ALWAYS,
      .doc = "The claims. It cannot be changed."},
     {.name = NULL},
 };

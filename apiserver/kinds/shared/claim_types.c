@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/kinds/shared/disabled_types.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/quantity.h"
@@ -186,6 +187,12 @@ static const struct field fields_persistent_volume_claim_status[] = {
      .object = &type_modify_volume_status,
      .proto = 9,
      .doc = "A change of volume attributes in progress."},
+    {.name = "healthStatus",
+     .type = FIELD_OBJECT,
+     .object = &type_volume_health_status,
+     .proto = 10,
+     .since = SINCE_DISABLED,
+     .doc = "Health of the volume. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_persistent_volume_claim_status = {.name = "PersistentVolumeClaimStatus",

@@ -2,6 +2,7 @@
  * deployments share it. */
 #include "common/base.h"
 
+#include "apiserver/kinds/shared/disabled_types.h"
 #include "apiserver/kinds/shared/pod_rules.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
@@ -166,6 +167,13 @@ static const struct field fields_volume_mount[] = {
      .proto = 7,
      .flags = FIELD_POINTER,
      .one_of = recursive_policies, .doc = "Whether submounts are read-only too: Disabled, IfPossible or Enabled."},
+    {.name = "bindMountOptions",
+     .type = FIELD_STRING,
+     .shape = FIELD_LIST,
+     .proto = 8,
+     .list = LIST_SET,
+     .since = SINCE_DISABLED,
+     .doc = "Options of the bind mount. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_volume_mount = {
@@ -212,6 +220,12 @@ static const struct field fields_http_get_action[] = {
      .object = &type_http_header,
      .proto = 5,
      .check = check_http_header, .doc = "Additional headers."},
+    {.name = "protocol",
+     .type = FIELD_STRING,
+     .proto = 6,
+     .flags = FIELD_POINTER,
+     .since = SINCE_DISABLED,
+     .doc = "HTTP version of the request. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_http_get_action = {
@@ -237,6 +251,12 @@ static const struct field fields_grpc_action[] = {
      .flags = FIELD_POINTER,
      .fallback = "\"\"",
      .doc = "Service name in the health check request."},
+    {.name = "mode",
+     .type = FIELD_STRING,
+     .proto = 3,
+     .flags = FIELD_POINTER,
+     .since = SINCE_DISABLED,
+     .doc = "Whether the connection uses TLS. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_grpc_action = {
@@ -1426,6 +1446,17 @@ static const struct field fields_pod_spec[] = {
      .proto = 43,
      .since = SINCE_DISABLED,
      .doc = "Group of pods that are scheduled together. The feature is disabled."},
+    {.name = "evictionResponders",
+     .type = FIELD_OBJECT,
+     .shape = FIELD_LIST,
+     .object = &type_eviction_responder,
+     .proto = 44,
+     .list = LIST_MAP,
+     .list_keys = "name",
+     .patch = PATCH_MERGE,
+     .merge_key = "name",
+     .since = SINCE_DISABLED,
+     .doc = "Programs that handle its eviction. The feature is disabled."},
     {.name = NULL},
 };
 const struct type type_pod_spec = {

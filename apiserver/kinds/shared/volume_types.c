@@ -29,6 +29,12 @@ const struct type type_host_path_volume_source = {
 static const struct field fields_empty_dir_volume_source[] = {
     {.name = "medium", .type = FIELD_STRING, .proto = 1, .doc = "Storage medium: empty for disk, or Memory."},
     {.name = "sizeLimit", .type = FIELD_QUANTITY, .proto = 2, .check = check_size_limit, .doc = "Maximum size."},
+    {.name = "mode",
+     .type = FIELD_INT32,
+     .proto = 3,
+     .flags = FIELD_POINTER,
+     .since = SINCE_DISABLED,
+     .doc = "Permission bits of the directory. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_empty_dir_volume_source = {
@@ -88,6 +94,12 @@ static const struct field fields_key_to_path[] = {
      .flags = FIELD_POINTER,
      .check = check_file_mode,
      .doc = "Mode of the file. Default: defaultMode."},
+    {.name = "user",
+     .type = FIELD_INT64,
+     .proto = 4,
+     .flags = FIELD_POINTER,
+     .since = SINCE_DISABLED,
+     .doc = "Owner of the file. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_key_to_path = {
@@ -109,6 +121,12 @@ static const struct field fields_secret_volume_source[] = {
      .check = check_file_mode,
      .doc = "Mode of the files."},
     {.name = "optional", .type = FIELD_BOOL, .proto = 4, .flags = FIELD_POINTER, .doc = "Whether it may be missing."},
+    {.name = "defaultUser",
+     .type = FIELD_INT64,
+     .proto = 5,
+     .flags = FIELD_POINTER,
+     .since = SINCE_DISABLED,
+     .doc = "Default owner of the files. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_secret_volume_source = {
@@ -232,6 +250,12 @@ static const struct field fields_downward_api_volume_file[] = {
      .flags = FIELD_POINTER,
      .check = check_file_mode,
      .doc = "Mode of the file. Default: defaultMode."},
+    {.name = "user",
+     .type = FIELD_INT64,
+     .proto = 5,
+     .flags = FIELD_POINTER,
+     .since = SINCE_DISABLED,
+     .doc = "Owner of the file. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_downward_api_volume_file = {
@@ -254,6 +278,12 @@ static const struct field fields_downward_api_volume_source[] = {
      .fallback = "420",
      .check = check_file_mode,
      .doc = "Mode of the files."},
+    {.name = "defaultUser",
+     .type = FIELD_INT64,
+     .proto = 3,
+     .flags = FIELD_POINTER,
+     .since = SINCE_DISABLED,
+     .doc = "Default owner of the files. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_downward_api_volume_source = {
@@ -299,6 +329,12 @@ static const struct field fields_config_map_volume_source[] = {
      .check = check_file_mode,
      .doc = "Mode of the files."},
     {.name = "optional", .type = FIELD_BOOL, .proto = 4, .flags = FIELD_POINTER, .doc = "Whether it may be missing."},
+    {.name = "defaultUser",
+     .type = FIELD_INT64,
+     .proto = 5,
+     .flags = FIELD_POINTER,
+     .since = SINCE_DISABLED,
+     .doc = "Default owner of the files. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_config_map_volume_source = {
@@ -462,6 +498,12 @@ static const struct field fields_service_account_token_projection[] = {
      .proto = 3,
      .flags = FIELD_REQUIRED,
      .check = check_file_path, .doc = "Path of the file in the volume."},
+    {.name = "user",
+     .type = FIELD_INT64,
+     .proto = 4,
+     .flags = FIELD_POINTER,
+     .since = SINCE_DISABLED,
+     .doc = "Owner of the file. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_service_account_token_projection = {
@@ -492,6 +534,12 @@ static const struct field fields_cluster_trust_bundle_projection[] = {
      .flags = FIELD_REQUIRED,
      .check = check_file_path, .doc = "Path of the file in the volume."},
     {.name = "optional", .type = FIELD_BOOL, .proto = 5, .flags = FIELD_POINTER, .doc = "Whether it may be missing."},
+    {.name = "user",
+     .type = FIELD_INT64,
+     .proto = 6,
+     .flags = FIELD_POINTER,
+     .since = SINCE_DISABLED,
+     .doc = "Owner of the file. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_cluster_trust_bundle_projection = {
@@ -516,6 +564,12 @@ static const struct field fields_pod_certificate_projection[] = {
      .shape = FIELD_MAP,
      .proto = 7,
      .doc = "Annotations for the signer."},
+    {.name = "user",
+     .type = FIELD_INT64,
+     .proto = 8,
+     .flags = FIELD_POINTER,
+     .since = SINCE_DISABLED,
+     .doc = "Owner of the file. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_pod_certificate_projection = {
@@ -572,6 +626,12 @@ static const struct field fields_projected_volume_source[] = {
      .fallback = "420",
      .check = check_file_mode,
      .doc = "Mode of the files."},
+    {.name = "defaultUser",
+     .type = FIELD_INT64,
+     .proto = 3,
+     .flags = FIELD_POINTER,
+     .since = SINCE_DISABLED,
+     .doc = "Default owner of the files. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_projected_volume_source = {

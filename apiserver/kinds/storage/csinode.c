@@ -6,6 +6,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/shared/disabled_types.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "apiserver/kinds/storage/storage.h"
@@ -85,6 +86,12 @@ static const struct type type_csi_node_spec = {
 static const struct field fields_csi_node[] = {
     OBJECT_ROWS,
     SPEC_ROW(type_csi_node_spec, FIELD_REQUIRED | FIELD_ALWAYS),
+    {.name = "status",
+     .type = FIELD_OBJECT,
+     .object = &type_csi_node_status,
+     .proto = 3,
+     .since = SINCE_DISABLED,
+     .doc = "Health of the node's storage. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_csi_node = {
@@ -151,6 +158,11 @@ static void row(const struct json *o, const struct column_now *now, struct cells
     cells_age(out, json_string_at(o, "metadata.creationTimestamp"), now);
 }
 
+static const struct subresource subresources[] = {
+    {"status", "storage.k8s.io", "v1", "CSINode", "get,patch,update", CONNECTS_NOT},
+    {.name = NULL},
+};
+
 const struct kind kind_csinode = {
     .group = "storage.k8s.io",
     .version = "v1",
@@ -160,6 +172,7 @@ const struct kind kind_csinode = {
     .storage_prefix = "csinodes",
     .verbs = "create,delete,deletecollection,get,list,patch,update,watch",
     .type = &type_csi_node,
+    .subresources = subresources,
     .columns = columns,
     .row = row,
     .check_update = check_update,

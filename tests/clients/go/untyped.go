@@ -57,7 +57,7 @@ func discoveries() {
 	try(err, "legacy discovery")
 	hold(describe(aggregated) == describe(plain), "discovery", "aggregated and legacy differ:\n%s\n%s", describe(aggregated), describe(plain))
 	version := must(client.ServerVersion())
-	hold(version.Major == "1" && version.Minor == "36", "version", "%+v", version)
+	hold(version.Major == "1" && version.Minor == "37", "version", "%+v", version)
 	say("discovery: %d preferred resources, aggregated and legacy tell the same", len(kinds))
 
 	paths := must(client.OpenAPIV3().Paths())

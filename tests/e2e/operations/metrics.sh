@@ -141,7 +141,7 @@ for query in "kubelet_volume_stats_capacity_bytes{namespace=\"default\",persiste
     'kubelet_pod_start_duration_seconds_count' 'kubelet_cgroup_manager_duration_seconds_count{operation_type="create"}' \
     'sum(storage_operation_duration_seconds_count{status="success"})' 'sum(volume_manager_total_volumes{state="actual_state_of_world"})' \
     'sum(rest_client_requests_total{code="200"})' 'sum(rest_client_request_duration_seconds_count{verb="PATCH"})' \
-    'count(kubelet_evictions == 0)' 'count(kubernetes_build_info{git_version=~"v1.36.*"}) == 2' 'apiserver_client_certificate_expiration_seconds_count' \
+    'count(kubelet_evictions == 0)' 'count(kubernetes_build_info{git_version=~"v1.37.*"}) == 2' 'apiserver_client_certificate_expiration_seconds_count' \
     'sum(apiserver_request_sli_duration_seconds_bucket{verb=~"LIST|GET",scope="cluster",le=~"30(\\.0)?"})'; do
     until_true 20 "${query%%[\{ ]*}" has_value "$query"
 done

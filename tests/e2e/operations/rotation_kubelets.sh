@@ -25,7 +25,7 @@ is_gone secret -n kube-system keelson-authorities && [ "$(cat "${cas[@]}")" = "$
 connects || fail "the kubelet is locked out"
 
 step "a rotation that waits for a worker is abandoned"
-register h1 v1.36.0+keelson && register worker v1.36.0+keelson
+register h1 v1.37.0+keelson && register worker v1.37.0+keelson
 nsenter --net="/run/netns/$name-1" "$bin/keelson" pki rotate-ca --dir "$work/1" >"$work/rotation.log" 2>&1 &
 rotation=$!
 helpers+=("$rotation")

@@ -225,7 +225,7 @@ stage_confirm() {
 
     step "keelson migrate confirm"
     migrate 0 confirm --yes
-    on_all until_output 60 "the master has followed" '"emulationMinor": ?"36"' serves
+    on_all until_output 60 "the master has followed" '"emulationMinor": ?"37"' serves
     until_output 60 "it serves the newer kinds" mutatingadmissionpolicies kubectl api-resources
     check_keelson 36
 

@@ -13,7 +13,7 @@ projects=(metallb cloudnative-pg cert-manager ingress-nginx kube-prometheus keda
 
 render() { # release, namespace, chart, arguments…
     kubectl create namespace "$2" --dry-run=client -o yaml
-    "$programs/helm-4.2.0" template "$1" "$work/clone/$3" -n "$2" --include-crds --kube-version 1.36.0 "${@:4}"
+    "$programs/helm-4.2.0" template "$1" "$work/clone/$3" -n "$2" --include-crds --kube-version 1.37.0 "${@:4}"
 }
 add_projects() {
     local words one clone=""

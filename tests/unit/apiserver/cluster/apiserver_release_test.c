@@ -153,10 +153,10 @@ static void assert_record(struct fixture *f, const char *wanted)
 static void test_older_records_are_strict(void **state)
 {
     static const char *const records[][2] = {
-        {"{'minor':36,'created':0}", "{'minor':36,'created':36,'strictData':true}"},
-        {"{'minor':36,'created':36}", "{'minor':36,'created':36,'strictData':true}"},
+        {"{'minor':36,'created':0}", "{'minor':36,'created':37,'strictData':true}"},
+        {"{'minor':36,'created':36}", "{'minor':36,'created':37,'strictData':true}"},
         {"{'minor':36,'created':0,'imported':32,'strictData':true}",
-         "{'minor':36,'created':36,'imported':32,'strictData':true}"},
+         "{'minor':36,'created':37,'imported':32,'strictData':true}"},
     };
     struct fixture *f = *state;
     put(f, "/registry/namespaces/default", DEFAULT_NAMESPACE);
@@ -260,7 +260,7 @@ static void test_unknown_release_is_not_reported(void **state)
 
     f->d.leaderless = false;
     direct_run_ms(&f->d, 2000);
-    EXPECT(f, {"GET /readyz", "", 200, "ok"}, {"GET /metrics", "", 200, "apiserver_served_minor_version 36"});
+    EXPECT(f, {"GET /readyz", "", 200, "ok"}, {"GET /metrics", "", 200, "apiserver_served_minor_version 37"});
 }
 
 static void test_addresses(void **state)

@@ -152,7 +152,8 @@ static void wanted_value(const struct look *l, const struct json *p, struct want
             return;
         }
     }
-    if (ref.size > 0 && json_get(json_get_slice(l->facts.definitions, ref), "properties") != NULL) {
+    if (slice_has_prefix(ref, SLICE("io.k8s.api.")) || /* such a type may have no fields */
+        (ref.size > 0 && json_get(json_get_slice(l->facts.definitions, ref), "properties") != NULL)) {
         w->type = FIELD_OBJECT;
         w->definition = ref;
     } else if (slice_is(type, "string")) {

@@ -148,7 +148,7 @@ static void metrics_for_alerts(void **state)
          "namespace',subresource='',verb='LIST',version='v1',le='5'} 1\n"),
         "aggregator_unavailable_apiservice{name='v1.example.com'} 1\n",
         "aggregator_unavailable_apiservice_total{name='v1.example.com',reason='ServiceNotFound'} 1\n",
-        "kubernetes_build_info{git_version='v1.36.0+keelson',major='1',minor='36'} 1\n",
+        "kubernetes_build_info{git_version='v1.37.0+keelson',major='1',minor='37'} 1\n",
     };
     struct fixture *f = *state;
     struct client c = {.peer.expires_s = clock_wall_ms(&f->d.env.clock) / 1000 + 5000};
