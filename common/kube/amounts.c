@@ -157,43 +157,59 @@ struct resizing {
     bool infeasible;
 };
 
-/* `status` is that of a container or of the pod. Until the node has applied a resize, both sizes count. */
+/* Until the node has applied a resize, a pod has three sizes. */
+enum stage { STAGE_WANTED, STAGE_ALLOCATED, STAGE_APPLIED };
+
+/* What the status of a container or a pod reports; NULL: nothing. Limits are not allocated. */
+static const struct json *reported(const struct json *status, const char *member, enum stage stage)
+{
+    const struct json *applied = stage == STAGE_APPLIED ? json_get(json_get(status, "resources"), member) : NULL;
+    if (applied != NULL)
+        return applied;
+    return strcmp(member, "requests") == 0 ? json_get(status, "allocatedResources") : NULL;
+}
+
+/* The largest of `wanted` and the sizes in the pod's own status. */
 static struct amounts effective(struct amounts wanted, const struct json *status, const char *member, bool infeasible)
 {
-    const struct json *allocated = json_get(status, "allocatedResources"), *applied = json_get(status, "resources");
-    if (allocated == NULL && applied == NULL)
+    const struct json *applied = reported(status, member, STAGE_APPLIED);
+    if (applied == NULL)
         return wanted;
-    struct amounts given = amounts_from_json(wanted.memory, strcmp(member, "requests") == 0 ? allocated : NULL);
-    const struct amounts in_force = amounts_from_json(wanted.memory, json_get(applied, member));
+
+    struct amounts given = amounts_from_json(wanted.memory, reported(status, member, STAGE_ALLOCATED));
+    const struct amounts in_force = amounts_from_json(wanted.memory, applied);
     amounts_raise(&given, &in_force);
-    if (infeasible)
-        return given;
-    amounts_raise(&wanted, &given);
-    return wanted;
+    if (!infeasible)
+        amounts_raise(&given, &wanted);
+    return given;
 }
 
 static struct amounts of_container(struct arena *memory, const struct json *container, const char *member,
-                                   const struct resizing *r)
+                                   const struct resizing *r, enum stage stage)
 {
-    const struct amounts own = amounts_from_json(memory, json_get(json_get(container, "resources"), member));
-    return r == NULL ? own
-                     : effective(own, map_get(&r->statuses, json_string_at(container, "name")), member, r->infeasible);
+    const struct json *map = json_get(json_get(container, "resources"), member);
+    if (stage != STAGE_WANTED) {
+        const struct json *told = reported(map_get(&r->statuses, json_string_at(container, "name")), member, stage);
+        if (told != NULL || r->infeasible)
+            map = told;
+    }
+    return amounts_from_json(memory, map);
 }
 
 static struct amounts of_containers(struct arena *memory, const struct json *spec, const char *member,
-                                    const struct resizing *r)
+                                    const struct resizing *r, enum stage stage)
 {
     struct amounts all = {.memory = memory}, beside = {.memory = memory}, before = {.memory = memory};
     struct json_iterator i = json_iterate(json_get(spec, "containers"));
     while (json_next(&i)) {
-        struct amounts one = of_container(memory, i.value, member, r);
+        struct amounts one = of_container(memory, i.value, member, r, stage);
         amounts_add_all(&all, &one);
     }
     /* A sidecar keeps running beside the later containers. Other init containers run one at a time. A resource that
      * only sidecars name is already in `all`. */
     i = json_iterate(json_get(spec, "initContainers"));
     while (json_next(&i)) {
-        struct amounts one = of_container(memory, i.value, member, r);
+        struct amounts one = of_container(memory, i.value, member, r, stage);
         if (slice_is(json_string_at(i.value, "restartPolicy"), "Always")) {
             amounts_add_all(&all, &one);
             amounts_add_all(&beside, &one);
@@ -212,7 +228,19 @@ static struct amounts of_containers(struct arena *memory, const struct json *spe
 
 struct amounts container_amounts(struct arena *memory, const struct json *spec, const char *member)
 {
-    return of_containers(memory, spec, member, NULL);
+    return of_containers(memory, spec, member, NULL, STAGE_WANTED);
+}
+
+/* Compares whole sums, because a resize that moves an amount between containers needs no more. */
+static struct amounts largest_sum(struct arena *memory, const struct json *spec, const char *member,
+                                  const struct resizing *r)
+{
+    struct amounts all = {.memory = memory};
+    for (enum stage stage = r->infeasible ? STAGE_ALLOCATED : STAGE_WANTED; stage <= STAGE_APPLIED; stage++) {
+        const struct amounts sum = of_containers(memory, spec, member, r, stage);
+        amounts_raise(&all, &sum);
+    }
+    return all;
 }
 
 bool resource_is_pod_level(struct slice name)
@@ -237,7 +265,7 @@ static void take_pod_level(struct amounts *all, const struct json *map, struct a
 static struct amounts sum_of(struct arena *memory, const struct json *spec, const char *member, bool overhead,
                              const struct resizing *r)
 {
-    struct amounts all = of_containers(memory, spec, member, r);
+    struct amounts all = r == NULL ? container_amounts(memory, spec, member) : largest_sum(memory, spec, member, r);
     const struct json *own = json_get(json_get(spec, "resources"), member);
     if (own != NULL) {
         const struct amounts wanted = amounts_from_json(memory, own);

@@ -43,8 +43,8 @@ bool pod_has_own_resources(const struct json *spec); /* spec.resources has a req
  * the pod's overhead is added. */
 struct amounts pod_amounts(struct arena *memory, const struct json *spec, const char *member, bool overhead);
 
-/* The resources that a pod occupies on its node: its requests. During a resize, the pod and each container count with
- * the largest of their requested, allocated and applied amounts. An infeasible resize does not count. */
+/* The resources that a pod occupies on its node: its requests. During a resize, it counts with the largest
+ * of its requested, allocated and applied sums. An infeasible resize does not count. */
 struct amounts pod_takes(struct arena *memory, const struct json *pod);
 
 /* The same sum of requests or limits, for quotas. An infeasible resize counts too: the node's verdict may be about an

@@ -190,6 +190,7 @@ static void every_object_leads_to_the_quotas_of_its_namespace(void **state)
 
 #define REQUEST(cpu) "\"resources\":{\"requests\":{\"cpu\":\"" cpu "\"}}"
 #define NAMED(list, rest) "\"" list "\":[{\"name\":\"c\"," rest "}]"
+#define PAIR(list, a, b) "\"" list "\":[{\"name\":\"a\"," a "},{\"name\":\"b\"," b "}]"
 
 static void a_resized_pod_counts_with_its_larger_size(void **state)
 {
@@ -201,6 +202,8 @@ static void a_resized_pod_counts_with_its_larger_size(void **state)
         {NAMED("containers", REQUEST("3")), NAMED("containerStatuses", REQUEST("1")) ",\"resize\":\"Infeasible\""},
         {NAMED("initContainers", REQUEST("1") ",\"restartPolicy\":\"Always\""),
          NAMED("initContainerStatuses", REQUEST("3"))},
+        {PAIR("containers", REQUEST("2"), REQUEST("1")), PAIR("containerStatuses", REQUEST("1"), REQUEST("2"))},
+        {PAIR("containers", REQUEST("1"), REQUEST("1")), PAIR("containerStatuses", REQUEST("500m"), REQUEST("2500m"))},
         {REQUEST("1"), REQUEST("3")},
         {REQUEST("2") ",\"overhead\":{\"cpu\":\"1\"}", REQUEST("3")},
     };

@@ -189,13 +189,13 @@ static void limits_open_and_close_around_it(void **state)
 
 /* --- the scheduler --- */
 
-static void the_larger_of_both_is_taken(void **state)
+static void the_larger_sum_is_taken(void **state)
 {
     (void)state;
     static const struct {
         const char *resize;
         int64_t cpu_milli;
-    } rows[] = {{"", 1300}, {"Proposed", 1600}, {"Deferred", 1600}, {"Infeasible", 700}};
+    } rows[] = {{"", 1300}, {"Proposed", 1300}, {"Deferred", 1300}, {"Infeasible", 700}};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct json_doc *d = json_doc_new();
         struct arena memory = {0};
@@ -354,7 +354,7 @@ int main(void)
         cmocka_unit_test(the_node_judges_by_what_is_left),
         cmocka_unit_test(a_later_agent_goes_on_where_this_one_ended),
         cmocka_unit_test(limits_open_and_close_around_it),
-        cmocka_unit_test(the_larger_of_both_is_taken),
+        cmocka_unit_test(the_larger_sum_is_taken),
     };
     return RUN_TESTS(tests);
 }
