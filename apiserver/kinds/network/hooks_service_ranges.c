@@ -18,6 +18,7 @@
 #define PORTS_ASKED_MIN 16 /* of ports it is a thirty-second */
 #define PORTS_ASKED_MAX 128
 #define OUTSIDE_PORTS "provided port is not in the valid range. The range of valid ports is %d-%d"
+#define ALLOCATED_PORT "provided port is already allocated"
 #define RESERVED_PORT "provided port is reserved for %s"
 
 static bool may_have_node_ports(const struct json *spec)
@@ -89,13 +90,15 @@ static bool node_port_is_used(const struct json *list, int64_t port)
     return false;
 }
 
-/* Node ports stay with the name they were given to, unless another port of the Service asks for them. */
+/* Node ports stay with the name they were given to, unless the request gives them to another port. TCP and UDP may
+ * share one, so what is filled in here does not count as given. */
 static void keep_node_ports(struct json_doc *d, struct json *spec, const struct json *was)
 {
+    const struct json *asked = json_share(d, json_get(spec, "ports"));
     struct json_iterator i = json_iterate(json_get(spec, "ports"));
     while (json_next(&i)) {
         int64_t old = json_int_at(json_find(json_get(was, "ports"), "name", json_string_at(i.value, "name")), "nodePort", 0);
-        if (json_int_at(i.value, "nodePort", 0) == 0 && old != 0 && !node_port_is_used(json_get(spec, "ports"), old))
+        if (json_int_at(i.value, "nodePort", 0) == 0 && old != 0 && !node_port_is_used(asked, old))
             json_set_int(d, i.value, "nodePort", old);
     }
 }
@@ -163,8 +166,7 @@ void prepare_service_update(struct json_doc *d, struct json *o, const struct jso
 {
     struct json *spec = json_ensure_object(d, o, "spec");
     const struct json *was = json_get(old, "spec");
-    if (!service_spec_is_type(spec, "ExternalName"))
-        keep_addresses(d, spec, was);
+    keep_addresses(d, spec, was);
     agree_on_address(d, spec);
     if (wants_node_ports(spec) && wants_node_ports(was))
         keep_node_ports(d, spec, was);
@@ -212,7 +214,7 @@ static struct claim *claim_port(const struct service_networks *n, struct claims 
         claim->state = CLAIM_OUTSIDE;
     (void)snprintf(claim->field, sizeof claim->field, "%s", field); /* short by construction */
     (void)snprintf(claim->value, sizeof claim->value, "%d", (int)port);
-    (void)snprintf(claim->taken, sizeof claim->taken, "provided port is already allocated");
+    (void)snprintf(claim->taken, sizeof claim->taken, ALLOCATED_PORT);
     return claim;
 }
 
@@ -260,7 +262,7 @@ void claim_service(const struct service_networks *n, const struct json *o, struc
     struct claim *claim = service_needs_health_port(spec) ? claim_port(n, out, health, "") : NULL;
     if (claim != NULL)
         (void)snprintf(claim->taken, sizeof claim->taken,
-                       "failed to allocate requested HealthCheck NodePort %d: provided port is already allocated",
+                       "failed to allocate requested HealthCheck NodePort %d: " ALLOCATED_PORT,
                        (int)health);
 }
 
@@ -414,7 +416,17 @@ static int64_t twin_node_port(const struct json *spec, int64_t number)
     return 0;
 }
 
-static void check_new_port(const struct service_networks *n, const struct json *port, struct check *c)
+/* One node port cannot lead to two ports of one protocol. */
+static bool serves_protocol(const struct json *spec, int64_t node_port, struct slice protocol)
+{
+    for (struct json_iterator i = json_iterate(json_get(spec, "ports")); json_next(&i);)
+        if (json_int_at(i.value, "nodePort", 0) == node_port && slice_equal(json_string_at(i.value, "protocol"), protocol))
+            return true;
+    return false;
+}
+
+static void check_new_port(const struct service_networks *n, const struct json *port, const struct json *was,
+                           struct check *c)
 {
     const struct json *asked = json_get(port, "nodePort");
     const int64_t number = json_int_at(port, "nodePort", 0);
@@ -422,6 +434,8 @@ static void check_new_port(const struct service_networks *n, const struct json *
         check_fail_at(c, "nodePort", CHECK_INVALID, asked, OUTSIDE_PORTS, (int)n->ports.first, (int)n->ports.last);
     else if (reservation(number) != NULL)
         check_fail_at(c, "nodePort", CHECK_INVALID, asked, RESERVED_PORT, reservation(number));
+    else if (number == json_int_at(was, "healthCheckNodePort", 0))
+        check_fail_at(c, "nodePort", CHECK_INVALID, asked, ALLOCATED_PORT);
 }
 
 static int give_node_ports(struct json_doc *d, struct json *spec, const struct json *was, const struct allocator *a,
@@ -433,14 +447,14 @@ static int give_node_ports(struct json_doc *d, struct json *spec, const struct j
         if (asked != 0 && !node_port_is_used(holding_ports(was), asked)) {
             size_t mark = check_enter(c, "spec.ports");
             (void)check_enter_index(c, i.position - 1); /* left with `mark` */
-            check_new_port(a->networks, i.value, c);
+            check_new_port(a->networks, i.value, was, c);
             check_leave(c, mark);
         }
         if (asked != 0 || !wants_node_ports(spec))
             continue;
         if (was == NULL)
             given = twin_node_port(spec, json_int_at(i.value, "port", 0));
-        if (given == 0)
+        if (given == 0 || serves_protocol(spec, given, json_string_at(i.value, "protocol")))
             given = free_port(a, spec);
         if (given == 0)
             return err_set(reterr, ERR_INTERNAL, "failed to allocate a nodePort: range is full");
@@ -462,6 +476,9 @@ static int give_health_port(struct json_doc *d, struct json *spec, const struct 
     if (reservation(asked) != NULL)
         return err_set(reterr, ERR_INTERNAL, "failed to allocate requested HealthCheck NodePort %d: " RESERVED_PORT,
                        (int)asked, reservation(asked));
+    if (asked != 0 && node_port_is_used(json_get(spec, "ports"), asked))
+        return err_set(reterr, ERR_INTERNAL, "failed to allocate requested HealthCheck NodePort %d: " ALLOCATED_PORT,
+                       (int)asked);
     if (asked == 0 && (asked = free_port(a, spec)) == 0)
         return err_set(reterr, ERR_INTERNAL, "failed to allocate a HealthCheck NodePort 0: range is full");
     json_set_int(d, spec, "healthCheckNodePort", asked);
