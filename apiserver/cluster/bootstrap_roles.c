@@ -378,6 +378,7 @@ static const struct controller_role {
      {{"core", "nodes", "delete get list patch update watch", NULL, NULL},
       {"core", "nodes/status pods/status", "patch update", NULL, NULL},
       {"core", "pods", "delete get list watch", NULL, NULL},
+      {"coordination.k8s.io", "leases", READ, NULL, NULL},
       EVENTS}},
     {CONTROLLER "persistent-volume-binder",
      {{"core", "persistentvolumes", "create delete get list update watch", NULL, NULL},

@@ -238,8 +238,6 @@ struct kind {
     void (*complete)(struct json_doc *d, struct json *object, const struct json *old, int64_t now_us);
     /* Validates the metadata of a write to a subresource that can change it. */
     void (*check_subresource_metadata)(struct check *check, const struct json *object, const struct json *old);
-    /* Removes the defaults of a new object that follow from fields which admission may change. */
-    void (*drop_derived)(struct json *object);
     /* Whether an update of this subresource (NULL: of the object) can use more quota. NULL: only a create can. */
     bool (*update_uses_quota)(const char *subresource);
     void (*claim)(const struct service_networks *n, const struct json *object, struct claims *out);

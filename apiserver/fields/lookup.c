@@ -42,6 +42,12 @@ void member_keep(struct json_doc *d, struct json *to, const struct json *from, c
         (void)json_remove(to, name); /* absent is as good */
 }
 
+void member_keep_omitted(struct json_doc *d, struct json *to, const struct json *from, const char *name)
+{
+    if (json_get(to, name) == NULL)
+        member_keep(d, to, from, name);
+}
+
 void member_append(struct json_doc *d, struct json *to, const char *name, struct json *value)
 {
     if (json_type(json_get(to, name)) != JSON_ARRAY)

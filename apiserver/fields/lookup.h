@@ -18,6 +18,8 @@ void members_fill(struct json_doc *d, struct json *to, const struct json *from);
 struct json *object_shallow_copy(struct json_doc *d, const struct json *object);
 /* Sets `to`'s member to `from`'s, or removes it if `from` has none. The strings are shared. */
 void member_keep(struct json_doc *d, struct json *to, const struct json *from, const char *name);
+/* The same, if `to` has no such member: a client that does not know a field must not erase it. */
+void member_keep_omitted(struct json_doc *d, struct json *to, const struct json *from, const char *name);
 /* Appends to the list `name`, which is made if `to` has none. */
 void member_append(struct json_doc *d, struct json *to, const char *name, struct json *value);
 /* Sets a string member, unless the string is empty. */

@@ -13,8 +13,10 @@
 #include "apiserver/audit/audit.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/flow/flow.h"
+#include "apiserver/kinds/kinds.h"
 #include "apiserver/request/protobuf.h"
 #include "apiserver/request/request.h"
+#include "apiserver/verbs/admission/admission.h"
 #include "common/mem.h"
 
 #include <inttypes.h>
@@ -228,13 +230,29 @@ static void print_protobuf(const struct api_request *r, struct piece *p)
     }
 }
 
+static struct slice default_class(struct json_doc *d, const struct piece *p)
+{
+    const struct json **classes = mem_alloc(p->count * sizeof *classes);
+    for (size_t i = 0; i < p->count; i++) {
+        struct json *class = NULL;
+        (void)json_parse(d, p->items[i].text, &class, NULL); /* the cache holds only valid objects */
+        classes[i] = class;
+    }
+
+    const struct json *chosen = admission_default_class(&kind_persistentvolumeclaim, classes, p->count);
+    mem_free(classes);
+    return json_string_at(chosen, "metadata.name");
+}
+
 static void print_json(const struct api_request *r, struct piece *p)
 {
+    SCOPED_DOC struct json_doc *d = r->accept.table && r->route.kind == &kind_storageclass ? json_doc_new() : NULL;
+    const struct column_now now = {p->now_ms, d != NULL ? default_class(d, p) : SLICE("")};
     for (size_t i = 0; i < p->count; i++) {
         if (i > 0 || p->follows)
             buf_append_char(&p->out, ',');
         if (r->accept.table)
-            format_row(r->route.kind, r->accept.format, p->items[i].text, p->now_ms, &p->out);
+            format_row(r->route.kind, r->accept.format, p->items[i].text, now, &p->out);
         else
             format_object(r->route.kind, r->accept.format, p->items[i].text, 0, false, &p->out);
     }

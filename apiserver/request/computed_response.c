@@ -52,7 +52,8 @@ void computed_list_add(struct computed_list *l, struct slice members)
     }
     whole(r->route.kind, members, &json);
     if (r->accept.table)
-        format_row(r->route.kind, r->accept.format, buf_slice(&json), clock_wall_ms(&r->api->env->clock), &l->out);
+        format_row(r->route.kind, r->accept.format, buf_slice(&json),
+                   (struct column_now){.wall_ms = clock_wall_ms(&r->api->env->clock)}, &l->out);
     else
         format_object(r->route.kind, r->accept.format, buf_slice(&json), 0, false, &l->out);
     buf_release(&json);

@@ -1,9 +1,11 @@
 #include "common/base.h"
 
+#include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/disruption.h"
 #include "common/env/clock.h"
 #include "common/kube/condition.h"
 #include "common/kube/selector.h"
+#include "common/mem.h"
 
 #include <inttypes.h>
 
@@ -83,6 +85,20 @@ static void explain_exhausted(struct slice name, const struct json *status, stru
         buf_printf(out, " (%.*s): %.*s", SLICE_ARGS(reason), SLICE_ARGS(message));
 }
 
+static int refuse_broken(struct failure *f, struct slice name, bool is_negative)
+{
+    static const char negative[] = "pdb disruptions allowed is negative";
+    SCOPED_TEXT char *cause =
+        mem_printf("The disruption budget %.*s does not allow evicting pods currently: %s", SLICE_ARGS(name),
+                   is_negative ? negative : "too many pending evictions not confirmed by PDB controller");
+    failure_cause(f, "DisruptionBudget", slice_str(cause), (struct slice){NULL, 0});
+    failure_about(f, &kind_poddisruptionbudget, name);
+    f->details_kind = "poddisruptionbudget";
+    return failure_set(f, ERR_FORBIDDEN, "poddisruptionbudget.policy \"%.*s\" is forbidden: %s", SLICE_ARGS(name),
+                       is_negative ? negative
+                                   : "DisruptedPods map too big - too many evictions not confirmed by PDB controller");
+}
+
 static int spend(struct json_doc *d, struct json *budget, struct slice pod, int64_t now_us, struct failure *f)
 {
     struct slice name = json_string_at(budget, "metadata.name");
@@ -95,10 +111,7 @@ static int spend(struct json_doc *d, struct json *budget, struct slice pod, int6
         buf_printf(&text, "The disruption budget %.*s is still being processed by the server.", SLICE_ARGS(name));
         code = too_many(f, 10, text.data);
     } else if (allowed < 0 || json_size(json_get(status, "disruptedPods")) > DISRUPTED_PODS_MAX) {
-        code =
-            failure_set(f, ERR_FORBIDDEN, "poddisruptionbudget.policy \"%.*s\" is forbidden: %s", SLICE_ARGS(name),
-                        allowed < 0 ? "pdb disruptions allowed is negative"
-                                    : "DisruptedPods map too big - too many evictions not confirmed by PDB controller");
+        code = refuse_broken(f, name, allowed < 0);
     } else if (allowed == 0) {
         explain_exhausted(name, status, &text);
         code = too_many(f, 0, text.data);

@@ -1,11 +1,15 @@
 /* Keeps writes compatible with masters of an older Kubernetes version; see release.h. */
 #include "common/base.h"
 
+#include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/release.h"
 #include "apiserver/verbs/verbs_parts.h"
 #include "common/mem.h"
 
 #define NULL_TIMES_UNTIL 34
+#define SCALE_TO_ZERO_SINCE 37
+#define MAX_UNAVAILABLE_SINCE 37
+#define ROLLING_UPDATE "spec.updateStrategy.rollingUpdate"
 
 struct walk {
     unsigned minor;
@@ -29,15 +33,26 @@ static void walk_value(struct walk *w, const struct field *f, struct json *value
     }
 }
 
+static void refuse_newer(struct check *c, const char *field, unsigned since, unsigned minor)
+{
+    check_fail_at(c, field, CHECK_FORBIDDEN, NULL,
+                  "needs Kubernetes 1.%u, but the cluster serves 1.%u until all masters are upgraded", since, minor);
+}
+
+static bool is_default(const struct field *f, const struct json *value)
+{
+    SCOPED(buf_release) struct buf text = {0};
+    json_print(value, &text);
+    return f->fallback != NULL && slice_is(buf_slice(&text), f->fallback);
+}
+
 static void meet_newer(struct walk *w, const struct field *f, struct json *parent, bool in_status)
 {
     w->found++;
-    if (w->check != NULL && in_status)
+    if (w->check != NULL && (in_status || is_default(f, json_get(parent, f->name))))
         (void)json_remove(parent, f->name); /* it is there */
     else if (w->check != NULL)
-        check_fail_at(w->check, f->name, CHECK_FORBIDDEN, NULL,
-                      "needs Kubernetes 1.%u, but the cluster serves 1.%u until all masters are upgraded", f->since,
-                      w->minor);
+        refuse_newer(w->check, f->name, f->since, w->minor);
 }
 
 static void walk_object(struct walk *w, const struct type *t, struct json *v, bool in_status)
@@ -57,12 +72,22 @@ static void walk_object(struct walk *w, const struct type *t, struct json *v, bo
     }
 }
 
+static bool scales_to_zero(const struct json *autoscaler)
+{
+    return json_int_at(autoscaler, "spec.minReplicas", 1) == 0;
+}
+
 void release_hold_back(const struct verb_facts *v, struct check *c, struct json *o, const struct json *old)
 {
     const struct type *t = verb_stored_kind(v)->type;
     struct walk before = {.minor = v->release.held_at};
     if (v->release.held_at == 0 || t->rules != NULL)
         return;
+    /* An older controller would not start the workload again. */
+    if (verb_stored_kind(v) == &kind_horizontalpodautoscaler && !release_serves(&v->release, SCALE_TO_ZERO_SINCE) &&
+        scales_to_zero(o) && !scales_to_zero(old))
+        refuse_newer(c, "spec.minReplicas", SCALE_TO_ZERO_SINCE, v->release.held_at);
+
     /* Another replica has already learned that all masters are upgraded, or an older master has returned. */
     if (old != NULL)
         walk_object(&before, t, (struct json *)(uintptr_t)old, false); /* which changes nothing */
@@ -99,4 +124,18 @@ void release_keep_nulls(const struct verb_facts *v, struct json_doc *d, struct j
     if (k->pod_spec != NULL &&
         (old != NULL ? visit_templates(NULL, k, old) : !release_serves(&v->release, NULL_TIMES_UNTIL)))
         (void)visit_templates(d, k, o); /* which has it now */
+}
+
+void release_default(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old)
+{
+    if (v->kind != &kind_statefulset || !release_serves(&v->release, MAX_UNAVAILABLE_SINCE))
+        return;
+
+    struct json *rolling = json_at(o, ROLLING_UPDATE);
+    const struct json *was = json_at(old, ROLLING_UPDATE);
+    const bool lacked = was != NULL && json_get(was, "maxUnavailable") == NULL;
+    if (rolling != NULL && json_get(rolling, "maxUnavailable") == NULL && !lacked &&
+        slice_is(json_string_at(o, "spec.updateStrategy.type"), "RollingUpdate") &&
+        !slice_is(json_string_at(o, "spec.podManagementPolicy"), "Parallel"))
+        json_set_int(d, rolling, "maxUnavailable", 1);
 }

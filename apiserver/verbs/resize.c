@@ -4,7 +4,6 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/resize.h"
-#include "common/kube/amounts.h"
 
 #define MIRROR_ANNOTATION "kubernetes.io/config.mirror"
 
@@ -49,8 +48,10 @@ void resize_take(struct json_doc *d, struct json *to, const struct json *from)
 {
     struct json *spec = json_ensure_object(d, to, "spec");
     const struct json *requested = json_get(from, "spec");
-    bool changed = !json_same(json_get(spec, "resources"), json_get(requested, "resources"));
-    member_keep(d, spec, requested, "resources");
+    const struct json *own = json_get(requested, "resources");
+    bool changed = own != NULL && !json_same(json_get(spec, "resources"), own);
+    if (changed)
+        member_keep(d, spec, requested, "resources");
     for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
         const struct json *new = json_get(requested, lists[l]);
         if (same_names(json_get(spec, lists[l]), new))
@@ -111,10 +112,6 @@ static bool changes_only_compute(const struct json *now, const struct json *was)
 
 static void check_pod_level(struct check *c, const struct json *now, const struct json *was)
 {
-    if (pod_has_own_resources(was) && json_get(now, "resources") == NULL) {
-        check_fail_at(c, "resources", CHECK_FORBIDDEN, NULL, "pod-level resources cannot be removed");
-        return;
-    }
     check_none_removed(c, now, was, "pod-level ");
     if (!changes_only_compute(now, was))
         check_fail(c, CHECK_FORBIDDEN, NULL, "only cpu and memory resources are mutable at pod-level");

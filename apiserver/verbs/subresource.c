@@ -165,6 +165,25 @@ void subresource_keep(const struct verb_facts *v, struct json_doc *d, struct jso
         keep_metadata(stored, d, o, old);
 }
 
+/* A list can still be emptied with []. The scheduler withdraws its own claim if the pod gets a node that needs none. */
+static void keep_claim_statuses(const struct user *u, struct json_doc *d, struct json *status, const struct json *old)
+{
+    member_keep_omitted(d, status, old, "resourceClaimStatuses");
+    if (json_size(json_get(status, "resourceClaimStatuses")) == 0)
+        (void)json_remove(status, "resourceClaimStatuses"); /* absent is as good */
+    if (u == NULL || !slice_is(u->name, "system:kube-scheduler"))
+        member_keep_omitted(d, status, old, "extendedResourceClaimStatus");
+}
+
+void subresource_prepare(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old)
+{
+    const struct part *p = v->kind == &kind_pod ? part_of(v) : NULL;
+    if (p != NULL && p->paths == status_paths)
+        keep_claim_statuses(v->user, d, json_ensure_object(d, o, "status"), json_get(old, "status"));
+    if (p != NULL && p->take == resize_take)
+        fill_pod_resources(d, json_get(o, "spec"));
+}
+
 /* Nodes and the controllers have no other status to send. Refusing it would freeze the object. */
 static bool reports_facts(const struct user *u)
 {
@@ -412,7 +431,7 @@ static int read_scale(const struct verb_facts *v, struct json_doc *d, const stru
     struct err why;
     if (schema_decode(d, kind_scale.type, scale, v->strict, ret, &why) != 0)
         return decode_failure(f, &kind_scale, &why);
-    schema_check(&f->check, kind_scale.type, *ret);
+    schema_check_member(&f->check, kind_scale.type, "spec", *ret); /* its metadata is not stored */
     if (f->check.count > 0)
         return failure_invalid(f, &kind_scale, v->name);
     struct slice name = json_string_at(*ret, "metadata.name");

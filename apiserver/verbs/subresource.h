@@ -10,6 +10,8 @@ void subresource_keep(const struct verb_facts *v, struct json_doc *d, struct jso
 /* For a status that was sent without the object's metadata: keeps the labels, owners and finalizers that it omits.
  * Kubernetes would remove them, but the manual promises this. */
 void subresource_complete(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old);
+/* Changes the part that is written, after mutating admission. */
+void subresource_prepare(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old);
 /* Rules of the part that is written; nothing for most. */
 void subresource_check(const struct verb_facts *v, struct check *c, const struct json *o, const struct json *old);
 /* The endpoint changes what metadata.generation counts. */

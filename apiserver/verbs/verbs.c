@@ -188,9 +188,8 @@ int verb_mutated(const struct verb_facts *v, struct json_doc *d, struct json *o,
         code = admission_change(&(struct admission){v, d, o, old}, f);
     if (code != 0 || is_custom(v)) /* which has got the defaults of the webhook's version */
         return code;
-    if (v->kind->drop_derived != NULL && old == NULL)
-        v->kind->drop_derived(o);
     schema_default(d, verb_stored_kind(v)->type, o);
+    release_default(v, d, o, old);
     return 0;
 }
 
@@ -201,17 +200,13 @@ UNUSED static bool has_defaults(struct json_doc *d, const struct type *t, const 
     return json_equal(filled, o);
 }
 
-/* What our own plugins add to a pod comes with its defaults: only what follows from resources is left to do. */
+/* What our own plugins add to a pod comes with its defaults. */
 static int admit(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old,
                  struct failure *f)
 {
-    int code = admission_change(&(struct admission){v, d, o, old}, f);
-    if (code != 0 || v->kind->drop_derived == NULL || old != NULL)
-        return code;
-    v->kind->drop_derived(o);
-    v->kind->type->fill(d, o);
-    ASSERT_SLOW(has_defaults(d, v->kind->type, o));
-    return 0;
+    const int code = admission_change(&(struct admission){v, d, o, old}, f);
+    ASSERT_SLOW(code != 0 || old != NULL || !v->kind->create_needs_account || has_defaults(d, v->kind->type, o));
+    return code;
 }
 
 /* What the server fills in comes after mutating admission, which may set the name, and has no manager. */
@@ -235,6 +230,7 @@ static void prepare_change(const struct verb_facts *v, struct json_doc *d, struc
     const bool finalize = v->subresource != NULL && strcmp(v->subresource, "finalize") == 0;
     if (verb_stored_kind(v)->prepare_update != NULL && !finalize)
         verb_stored_kind(v)->prepare_update(d, o, old);
+    subresource_prepare(v, d, o, old);
 }
 
 int verb_finish(const struct verb_facts *v, struct json_doc *d, const struct json *old, struct verb_result *ret,
@@ -284,6 +280,7 @@ static int create_object(const struct verb_facts *v, struct json_doc *d, struct 
     schema_default(d, verb_stored_kind(v)->type, o);
     if (is_custom(v)) /* the default of its status is set when it is read */
         drop_new_status(v, o);
+    release_default(v, d, o, NULL);
     code = applied ? 0 : record(v, d, NULL, o, f);
     if (code == 0)
         code = admit(v, d, o, NULL, f);
@@ -329,6 +326,7 @@ int verb_replace(const struct verb_facts *v, struct json_doc *d, const struct js
     else if (!is_custom(v))
         schema_default(d, verb_stored_kind(v)->type, o);
     release_keep_nulls(v, d, o, old);
+    release_default(v, d, o, old);
     code = applied ? 0 : record(v, d, old, o, f);
     if (code == 0)
         code = admit(v, d, o, old, f);

@@ -72,9 +72,11 @@ static void check_review_metadata(struct check *c, const struct json *metadata, 
 static void check_review(struct check *c, const struct json *o, bool local)
 {
     const struct json *path = json_at(o, "spec.nonResourceAttributes");
-    if (path != NULL && (local || json_at(o, "spec.resourceAttributes") != NULL))
-        check_fail_at(c, "spec.nonResourceAttributes", CHECK_INVALID, path, "%s",
-                      local ? "disallowed on this kind of request" : "cannot be specified in combination with resourceAttributes");
+    if ((path == NULL) == (json_at(o, "spec.resourceAttributes") == NULL))
+        check_fail_at(c, "spec", CHECK_INVALID, path,
+                      "exactly one of nonResourceAttributes or resourceAttributes must be specified");
+    if (path != NULL && local)
+        check_fail_at(c, "spec.nonResourceAttributes", CHECK_INVALID, path, "disallowed on this kind of request");
     check_review_metadata(c, json_get(o, "metadata"), local);
     check_member(c, o, "spec.resourceAttributes.fieldSelector", check_selector_attributes);
     check_member(c, o, "spec.resourceAttributes.labelSelector", check_selector_attributes);
@@ -86,10 +88,6 @@ static void spec_attributes(struct api_request *r, const struct json *o, struct 
     const struct json *resource = json_at(o, "spec.resourceAttributes"),
                       *path = json_at(o, "spec.nonResourceAttributes");
     check_review(&r->failure.check, o, r->route.kind == &kind_localsubjectaccessreview);
-    if (resource == NULL && path == NULL) {
-        check_fail_at(&r->failure.check, "spec.resourceAttributes", CHECK_INVALID, NULL,
-                      "exactly one of nonResourceAttributes or resourceAttributes must be specified");
-    }
     *ret = (struct attributes){.is_resource = resource != NULL};
     if (resource == NULL) {
         ret->verb = text_at(path, "verb");

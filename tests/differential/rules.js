@@ -22,10 +22,9 @@ async function main() {
     .readFileSync(process.env.RULE_CASES, 'utf8')
     .split('\n')
     .filter(Boolean)
-    .map(l => l.split('\t'))
-    .filter(c => c[1] === '' || c[1] === `[${version}]`);
+    .map(l => l.split('\t'));
   let wrong = 0;
-  for (const [line, , request, body, outcome, detail] of cases) {
+  for (const [line, request, body, outcome, detail] of cases) {
     const [method, path] = request.split(' ');
     const answer = await send(real, { verb: method === 'PATCH' ? 'MERGE' : method, path, body });
     if (meets(answer, outcome, detail)) continue;

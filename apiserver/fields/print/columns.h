@@ -8,6 +8,7 @@
 
 struct column_now {
     int64_t wall_ms;
+    struct slice default_class; /* in a list of StorageClasses, the one that new claims get; else empty */
 };
 
 /* One cell after the other, as JSON. */

@@ -25,13 +25,14 @@ static void row_conditions(const struct kind *k, const struct json *tree, struct
                    SLICE_ARGS(phase));
 }
 
-void format_row(const struct kind *k, enum event_format format, struct slice json, int64_t wall_ms, struct buf *out)
+void format_row(const struct kind *k, enum event_format format, struct slice json, struct column_now now,
+                struct buf *out)
 {
     struct json_doc *d = json_doc_new();
     struct slice metadata;
     const struct json *tree = row_fields_parse(k, json, d, &metadata);
     buf_append_str(out, "{\"cells\":");
-    columns_row(k, tree, &(struct column_now){wall_ms}, out);
+    columns_row(k, tree, &now, out);
     row_conditions(k, tree, out);
     if (format == EVENT_TABLE_OBJECT) {
         buf_append_str(out, ",\"object\":");
@@ -58,7 +59,7 @@ static void table_of_one(const struct kind *k, enum event_format format, struct 
     else
         buf_append_str(out, "null");
     buf_append_str(out, ",\"rows\":[");
-    format_row(k, format, json, wall_ms, out);
+    format_row(k, format, json, (struct column_now){.wall_ms = wall_ms}, out);
     buf_append_str(out, "]}");
 }
 

@@ -2,7 +2,7 @@
 #ifndef APISERVER_FIELDS_PRINT_FORMAT_H
 #define APISERVER_FIELDS_PRINT_FORMAT_H
 
-#include "apiserver/fields/kind.h"
+#include "apiserver/fields/print/columns.h"
 #include "common/buf.h"
 
 enum event_format {
@@ -20,6 +20,7 @@ enum event_format {
 /* `json` is the object with its resourceVersion. format_row prints one row of a Table. */
 void format_object(const struct kind *k, enum event_format format, struct slice json, int64_t wall_ms, bool columns,
                    struct buf *out);
-void format_row(const struct kind *k, enum event_format format, struct slice json, int64_t wall_ms, struct buf *out);
+void format_row(const struct kind *k, enum event_format format, struct slice json, struct column_now now,
+                struct buf *out);
 
 #endif

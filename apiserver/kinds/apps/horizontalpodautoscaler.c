@@ -214,8 +214,7 @@ static void fill_spec(struct json_doc *d, struct json *v)
 static void check_spec(struct check *c, const struct json *v)
 {
     const struct json *least = json_get(v, "minReplicas"), *most = json_get(v, "maxReplicas");
-    if (least != NULL && json_int_or(least, 0) < 1)
-        check_fail_at(c, "minReplicas", CHECK_INVALID, least, "must be greater than or equal to 1");
+    check_member(c, v, "minReplicas", check_not_negative);
     if (json_int_or(most, 0) < 1)
         fail_number(c, "maxReplicas", most, "must be greater than 0");
     if (least != NULL && json_int_or(most, 0) < json_int_or(least, 0))
@@ -812,5 +811,4 @@ const struct kind kind_horizontalpodautoscaler = {
     .subresources = subresources,
     .columns = hpa_columns,
     .row = hpa_row,
-    .no_generation = true,
 };

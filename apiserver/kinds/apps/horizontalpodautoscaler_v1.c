@@ -389,5 +389,4 @@ const struct kind kind_horizontalpodautoscaler_v1 = {
     .subresources = subresources,
     .columns = hpa_columns,
     .row = row,
-    .no_generation = true,
 };

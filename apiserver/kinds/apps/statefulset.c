@@ -315,27 +315,13 @@ static const struct type type_stateful_set = {.name = "StatefulSet",
                                               .doc = "Runs pods with stable names and persistent storage.",
                                               .fields = fields_stateful_set};
 
-/* Everything but these parts of the spec stays as it was made. */
 static void check_update(struct check *c, const struct json *object, const struct json *old)
 {
-    static const char *const changeable[] = {"replicas",
-                                             "ordinals",
-                                             "template",
-                                             "updateStrategy",
-                                             "persistentVolumeClaimRetentionPolicy",
-                                             "minReadySeconds", "revisionHistoryLimit"};
-    struct json_doc *d = json_doc_new();
-    struct json *now = json_copy(d, json_get(object, "spec")), *was = json_copy(d, json_get(old, "spec"));
-    for (size_t i = 0; i < ARRAY_LEN(changeable); i++) {
-        (void)json_remove(now, changeable[i]); /* absent is as good */
-        (void)json_remove(was, changeable[i]);
-    }
-    if (was != NULL && !json_equal(now, was))
-        check_fail_at(c, "spec", CHECK_FORBIDDEN, NULL,
-                      "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', "
-                      "'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and "
-                      "'minReadySeconds' are forbidden");
-    json_doc_free(d);
+    static const char *const fixed[] = {"spec.selector", "spec.volumeClaimTemplates", "spec.serviceName",
+                                        "spec.podManagementPolicy"};
+    for (size_t i = 0; i < ARRAY_LEN(fixed); i++)
+        if (!json_equal(json_at(object, fixed[i]), json_at(old, fixed[i])))
+            check_fail_at(c, fixed[i], CHECK_INVALID, json_at(object, fixed[i]), "field is immutable");
 }
 
 static const struct column columns[] = {

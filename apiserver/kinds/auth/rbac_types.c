@@ -158,7 +158,7 @@ void check_role_ref_update(struct check *c, const struct json *object, const str
 {
     const struct json *now = json_get(object, "roleRef");
     if (!json_equal(now, json_get(old, "roleRef")))
-        check_fail_struct(c, "roleRef", CHECK_INVALID, &type_role_ref, now, "cannot change roleRef");
+        check_fail_struct(c, "roleRef", CHECK_INVALID, &type_role_ref, now, "field is immutable");
 }
 
 /* "ClusterRole/view", and by priority the subjects of a kind: "a, b". */

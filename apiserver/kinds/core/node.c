@@ -468,7 +468,8 @@ static void check_update(struct check *c, const struct json *object, const struc
     if (!slice_equal(json_string_at(object, "spec.externalID"), json_string_at(old, "spec.externalID")))
         check_fail_at(c, "spec.externalID", CHECK_FORBIDDEN, NULL, "may not be updated");
     if (id.size > 0 && !slice_equal(id, json_string_at(object, "spec.providerID")))
-        check_fail_at(c, "spec.providerID", CHECK_FORBIDDEN, NULL, "node updates may not change providerID except from \"\" to valid");
+        check_fail_shown(c, "spec.providerID", CHECK_INVALID, "null", "field cannot be %s once set",
+                         json_string_at(object, "spec.providerID").size > 0 ? "modified" : "cleared");
 }
 
 static const struct column columns[] = {

@@ -8,6 +8,7 @@
 #include "apiserver/kinds/shared/disabled_types.h"
 #include "apiserver/kinds/shared/pod_rules.h"
 #include "apiserver/kinds/shared/object_rows.h"
+#include "apiserver/kinds/shared/shared.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/env/clock.h"
 
@@ -360,6 +361,7 @@ static const struct field fields_pod_status[] = {
      .shape = FIELD_LIST,
      .object = &type_pod_resource_claim_status,
      .proto = 15,
+     .flags = FIELD_ZERO | FIELD_OPTIONAL, /* only [] empties it (verbs/subresource.c) */
      .list = LIST_MAP,
      .list_keys = "name",
      .patch = PATCH_MERGE | PATCH_RETAIN_KEYS,
@@ -691,7 +693,8 @@ static void prepare_create(struct json_doc *d, struct json *o)
     json_set_str(d, status, "phase", "Pending");
     if (json_size(json_at(o, "spec.schedulingGates")) > 0)
         json_set(d, status, "conditions", gated_condition(d));
-    json_set_string(d, status, "qosClass", json_string_at(o, "status.qosClass"));
+    fill_pod_resources(d, json_get(o, "spec"));
+    json_set_str(d, status, "qosClass", pod_qos_class(json_get(o, "spec")));
     json_set(d, o, "status", status);
 }
 
@@ -723,11 +726,25 @@ static void keep_generations(struct json_doc *d, struct json *status, const stru
     elements_release(&before);
 }
 
+/* Before Kubernetes 1.8, they defined init containers. Templates keep them, because a change would replace their pods. */
+static void drop_init_annotations(struct json *annotations)
+{
+    static const char *const keys[] = {
+        "pod.alpha.kubernetes.io/init-containers", "pod.alpha.kubernetes.io/init-container-statuses",
+        "pod.beta.kubernetes.io/init-containers", "pod.beta.kubernetes.io/init-container-statuses"};
+    for (size_t i = 0; i < ARRAY_LEN(keys) && annotations != NULL; i++)
+        (void)json_remove(annotations, keys[i]); /* absent is as good */
+}
+
 static void complete(struct json_doc *d, struct json *o, const struct json *old, int64_t now_us)
 {
     (void)now_us;
+    drop_init_annotations(json_at(o, "metadata.annotations"));
     if (old != NULL) {
-        keep_generations(d, json_ensure_object(d, o, "status"), json_get(old, "status"));
+        struct json *status = json_ensure_object(d, o, "status");
+        keep_generations(d, status, json_get(old, "status"));
+        member_keep_omitted(d, status, json_get(old, "status"), "qosClass");
+        member_keep_omitted(d, json_get(o, "spec"), json_get(old, "spec"), "resources");
         return;
     }
     merge_label_keys(d, o);
@@ -773,13 +790,6 @@ static const struct selectable selectable[] = {
     {.label = NULL},
 };
 
-/* The QoS class follows from the resources. */
-static void drop_qos_class(struct json *o)
-{
-    if (json_get(o, "status") != NULL)
-        (void)json_remove(json_get(o, "status"), "qosClass"); /* absent is as good */
-}
-
 static bool is_resize(const char *subresource) { return subresource != NULL && strcmp(subresource, "resize") == 0; }
 
 const struct kind kind_pod = {
@@ -804,7 +814,6 @@ const struct kind kind_pod = {
     .grace_seconds = grace_seconds,
     .delete_answers_object = true,
     .check_subresource_metadata = check_pod_annotation_changes,
-    .drop_derived = drop_qos_class,
     .update_uses_quota = is_resize,
     .create_needs_account = true,
     .pod_spec = "spec",

@@ -56,9 +56,16 @@ static void check_multiple(struct check *c, struct figure v, struct figure min, 
                       step.text, min.text);
 }
 
+static void check_countable(struct check *c, const char *field, struct figure v)
+{
+    if (v.is.nano < 0)
+        check_fail_at(c, field, CHECK_INVALID, v.value, "must be greater than or equal to 0");
+}
+
 static void check_step(struct check *c, const struct json *range, struct figure usual, struct figure whole)
 {
-    const struct figure min = figure_of(json_get(range, "min")), step = figure_of(json_get(range, "step"));
+    const struct figure min = figure_of(json_get(range, "min")), max = figure_of(json_get(range, "max")),
+                        step = figure_of(json_get(range, "step"));
     const struct quantity first = {min.is.nano + step.is.nano, min.is.nano == 0 ? step.is.format : min.is.format};
     if (step.is.nano <= 0) { /* requests are rounded by a division */
         check_fail_at(c, "step", CHECK_INVALID, step.value, "must be greater than zero");
@@ -70,8 +77,14 @@ static void check_step(struct check *c, const struct json *range, struct figure 
         check_fail_at(c, "step", CHECK_INVALID, step.value, "one step %s is larger than capacity value: %s", text.data,
                       whole.text);
     }
+    const size_t errors = c->count;
+    check_countable(c, "default", usual);
+    check_countable(c, "min", min);
+    check_countable(c, "max", max);
+    if (c->count > errors)
+        return;
     check_multiple(c, usual, min, step);
-    check_multiple(c, figure_of(json_get(range, "max")), min, step);
+    check_multiple(c, max, min, step);
 }
 
 static void check_valid_range(struct check *c, const struct json *range, struct figure usual, struct figure whole)
@@ -82,13 +95,13 @@ static void check_valid_range(struct check *c, const struct json *range, struct 
     if (min.is.nano > whole.is.nano)
         check_fail_at(c, "min", CHECK_INVALID, min.value, "min is larger than capacity value: %s", whole.text);
     if (usual.is.nano < min.is.nano)
-        check_fail_at(c, "min", CHECK_INVALID, usual.value, "default is less than min: %s", min.text);
+        check_fail_at(c, "default", CHECK_INVALID, usual.value, "default is less than min: %s", min.text);
     if (max.value != NULL && min.is.nano > max.is.nano)
         check_fail_at(c, "max", CHECK_INVALID, min.value, "min is larger than max: %s", max.text);
     if (max.value != NULL && max.is.nano > whole.is.nano)
         check_fail_at(c, "max", CHECK_INVALID, max.value, "max is larger than capacity value: %s", whole.text);
     if (max.value != NULL && usual.is.nano > max.is.nano)
-        check_fail_at(c, "max", CHECK_INVALID, usual.value, "default is more than max: %s", max.text);
+        check_fail_at(c, "default", CHECK_INVALID, usual.value, "default is more than max: %s", max.text);
     if (json_get(range, "step") != NULL)
         check_step(c, range, usual, whole);
 }

@@ -256,15 +256,8 @@ static void check_total(struct check *c, size_t count, const char *what, size_t 
 static void check_device(struct check *c, const struct json *v)
 {
     const size_t attributes = json_size(json_get(v, "attributes"));
-    const bool shared = json_bool_at(v, "allowMultipleAllocations", false);
     check_total(c, attributes + json_size(json_get(v, "capacity")), "attributes and capacities", ATTRIBUTES_MAX);
     check_total(c, attributes, "attribute values", ATTRIBUTE_VALUES_MAX);
-    for (struct json_iterator i = json_iterate(json_get(v, "capacity")); !shared && json_next(&i);) {
-        const size_t mark = check_enter_entry(c, "capacity", i.key);
-        if (json_get(i.value, "requestPolicy") != NULL)
-            check_fail_at(c, "requestPolicy", CHECK_FORBIDDEN, NULL, "allowMultipleAllocations must be true");
-        check_leave(c, mark);
-    }
     (void)check_item_count(c, v, "taints", TAINTS_MAX); /* their rows validate them */
     check_device_set(c, v, "consumesCounters", "counterSet", CONSUMPTIONS_MAX);
     check_binding_conditions(c, v);

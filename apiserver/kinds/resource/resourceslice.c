@@ -191,8 +191,35 @@ static void complete(struct json_doc *d, struct json *o, const struct json *old,
                 json_set_time(d, i.value, "timeAdded", now_us);
 }
 
+static void check_no_policies(struct check *c, const struct json *capacity)
+{
+    for (struct json_iterator i = json_iterate(capacity); json_next(&i);) {
+        const size_t mark = check_enter_entry(c, "capacity", i.key);
+        if (json_get(i.value, "requestPolicy") != NULL)
+            check_fail_at(c, "requestPolicy", CHECK_FORBIDDEN, NULL, "allowMultipleAllocations must be true");
+        check_leave(c, mark);
+    }
+}
+
+/* A device that is no longer shared may keep its request policies while its capacity stays. `old` may be NULL. */
+static void check_policies(struct check *c, const struct json *object, const struct json *old)
+{
+    for (struct json_iterator i = json_iterate(json_at(object, "spec.devices")); json_next(&i);) {
+        const struct json *capacity = json_get(i.value, "capacity"),
+                          *was = json_find(json_at(old, "spec.devices"), "name", json_string_at(i.value, "name"));
+        if (json_bool_at(i.value, "allowMultipleAllocations", false) || json_equal(capacity, json_get(was, "capacity")))
+            continue;
+        const size_t mark = check_enter_item(c, "spec.devices", i.position - 1);
+        check_no_policies(c, capacity);
+        check_leave(c, mark);
+    }
+}
+
+static void check_create(struct check *c, const struct json *object) { check_policies(c, object, NULL); }
+
 static void check_update(struct check *c, const struct json *object, const struct json *old)
 {
+    check_policies(c, object, old);
     static const char *const fixed[] = {"spec.pool.name", "spec.driver", "spec.nodeName"};
     for (size_t i = 0; i < ARRAY_LEN(fixed); i++)
         if (!json_same(json_at(object, fixed[i]), json_at(old, fixed[i])))
@@ -217,7 +244,8 @@ static void row(const struct json *o, const struct column_now *now, struct cells
     cells_age(out, json_string_at(o, "metadata.creationTimestamp"), now);
 }
 
-static const struct selectable selectable[] = {{.label = "spec.nodeName"}, {.label = "spec.driver"}, {.label = NULL}};
+static const struct selectable selectable[] = {
+    {.label = "spec.nodeName"}, {.label = "spec.driver"}, {.label = "spec.pool.name"}, {.label = NULL}};
 
 const struct kind kind_resourceslice = {
     .group = "resource.k8s.io",
@@ -233,6 +261,7 @@ const struct kind kind_resourceslice = {
     .row = row,
     .selectable = selectable,
     .complete = complete,
+    .check_create = check_create,
     .check_update = check_update,
     .delete_answers_object = true,
 };

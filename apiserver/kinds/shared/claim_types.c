@@ -94,28 +94,6 @@ void check_claim_template(struct check *c, const struct json *v)
     check_leave(c, mark);
 }
 
-/* dataSource supports only PVCs and VolumeSnapshots. Any other value there has no effect. */
-static bool is_old_source(const struct json *source)
-{
-    struct slice group = json_string_at(source, "apiGroup"), kind = json_string_at(source, "kind");
-    return (group.size == 0 && slice_is(kind, "PersistentVolumeClaim")) ||
-           (slice_is(group, "snapshot.storage.k8s.io") && slice_is(kind, "VolumeSnapshot"));
-}
-
-/* dataSource and dataSourceRef default to each other, unless dataSourceRef names a namespace. */
-static void fill_claim(struct json_doc *d, struct json *v)
-{
-    struct json *spec = json_get(v, "spec");
-    const struct json *ref = json_get(spec, "dataSourceRef");
-    if (ref == NULL && json_get(spec, "dataSource") != NULL && !is_old_source(json_get(spec, "dataSource")))
-        (void)json_remove(spec, "dataSource"); /* it exists */
-    const struct json *source = json_get(spec, "dataSource");
-    if (source != NULL && ref == NULL)
-        json_set(d, spec, "dataSourceRef", json_copy(d, source));
-    else if (source == NULL && ref != NULL && json_get(ref, "namespace") == NULL)
-        json_set(d, spec, "dataSource", json_copy(d, ref));
-}
-
 static const struct field fields_persistent_volume_claim_condition[] = {
     CONDITION_STATE_ROWS(FIELD_ZERO),
     {.name = "lastProbeTime",
@@ -211,7 +189,6 @@ const struct type type_persistent_volume_claim = {.name = "PersistentVolumeClaim
                                                   .doc = "A request for storage, which is bound to a volume.",
                                                   .definition = "io.k8s.api.core.v1.PersistentVolumeClaim",
                                                   .fields = fields_persistent_volume_claim,
-                                                  .fill = fill_claim,
                                                   .check = check_claim_template};
 
 static void fill_template(struct json_doc *d, struct json *v)

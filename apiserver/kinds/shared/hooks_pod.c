@@ -21,10 +21,9 @@ void fill_image_volume(struct json_doc *d, struct json *v)
         json_set_str(d, v, "pullPolicy", image_is_latest(json_string_at(v, "reference")) ? "Always" : "IfNotPresent");
 }
 
-/* Templates may leave it to whoever fills in an image. */
 void check_image_volume(struct check *c, const struct json *v)
 {
-    if (c->pod && json_string_at(v, "reference").size == 0)
+    if (json_string_at(v, "reference").size == 0)
         check_fail_at(c, "reference", CHECK_REQUIRED, NULL, "%s", "");
 }
 
@@ -109,10 +108,6 @@ void fill_pod(struct json_doc *d, struct json *v)
         json_set_bool(d, spec, "enableServiceLinks", true);
     if (json_int_at(spec, "terminationGracePeriodSeconds", 0) < 0)
         json_set_int(d, spec, "terminationGracePeriodSeconds", 1);
-    if (json_bool_at(spec, "hostNetwork", false)) {
-        fill_host_ports(d, json_get(spec, "containers"));
-        fill_host_ports(d, json_get(spec, "initContainers"));
-    }
     for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
         struct json_iterator i = json_iterate(json_get(spec, lists[l]));
         while (json_next(&i))
@@ -120,9 +115,6 @@ void fill_pod(struct json_doc *d, struct json *v)
         if (json_bool_at(spec, "hostNetwork", false)) /* templates keep what they say */
             fill_host_ports(d, json_get(spec, lists[l]));
     }
-    fill_pod_resources(d, spec);
-    if (json_string_at(v, "status.qosClass").size == 0)
-        json_set_str(d, json_ensure_object(d, v, "status"), "qosClass", pod_qos_class(json_get(v, "spec")));
 }
 
 /* What such a container mounts, the whole machine has. */

@@ -367,4 +367,6 @@ void check_binding(struct check *c, const struct json *v)
     }
     if (json_string_at(v, "target.name").size == 0)
         check_fail_at(c, "target.name", CHECK_REQUIRED, NULL, "%s", "");
+    else
+        check_member(c, v, "target.name", check_dns_subdomain);
 }

@@ -46,7 +46,6 @@ void check_spread(struct check *c, const struct json *v);
 void check_spreads(struct check *c, const struct json *v);
 
 /* rules_pod_resources.c: spec.resources. */
-void fill_pod_resources(struct json_doc *d, struct json *spec);
 void check_pod_resources(struct check *c, const struct json *spec);
 
 /* rules_pod_claims.c: references to ResourceClaims. */

@@ -274,7 +274,7 @@ void check_pod_spec(struct check *c, const struct json *v)
     check_pod_os(c, v);
     check_host_processes(c, v);
     if (json_bool_at(v, "shareProcessNamespace", false) && json_bool_at(v, "hostPID", false))
-        check_fail_at(c, "securityContext.shareProcessNamespace", CHECK_INVALID, json_get(v, "shareProcessNamespace"),
+        check_fail_at(c, "shareProcessNamespace", CHECK_INVALID, json_get(v, "shareProcessNamespace"),
                       "ShareProcessNamespace and HostPID cannot both be enabled");
     if (!json_bool_at(v, "hostUsers", true))
         check_own_users(c, v);

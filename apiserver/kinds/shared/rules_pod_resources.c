@@ -3,39 +3,78 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/kinds/shared/pod_rules.h"
+#include "apiserver/kinds/shared/shared.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/amounts.h"
 
 static bool is_pages(struct slice name) { return slice_has_prefix(name, SLICE("hugepages-")); }
 
+static bool all_have_limit(const struct json *spec, struct slice name)
+{
+    static const char *const lists[] = {"containers", "initContainers", "ephemeralContainers"};
+    for (size_t l = 0; l < ARRAY_LEN(lists); l++)
+        for (struct json_iterator i = json_iterate(json_get(spec, lists[l])); json_next(&i);)
+            if (json_get_slice(json_at(i.value, "resources.limits"), name) == NULL)
+                return false;
+    return true;
+}
+
+static void fill_page_limits(struct amounts *limits, const struct amounts *requests, const struct amounts *inner)
+{
+    for (size_t i = 0; i < inner->count; i++) {
+        const struct amount *a = &inner->list[i];
+        if (is_pages(a->name) && amounts_get(requests, a->name) == NULL && amounts_get(limits, a->name) == NULL)
+            amounts_set(limits, a->name, a->is);
+    }
+}
+
+/* Huge pages cannot be overcommitted, so their request is always the limit. */
+static void fill_requests(struct amounts *requests, const struct amounts *limits, const struct amounts *inner)
+{
+    for (size_t i = 0; i < inner->count; i++) {
+        const struct amount *a = &inner->list[i];
+        if (resource_is_pod_level(a->name) && !is_pages(a->name) && amounts_get(requests, a->name) == NULL)
+            amounts_set(requests, a->name, a->is);
+    }
+
+    for (size_t i = 0; i < limits->count; i++) {
+        const struct amount *a = &limits->list[i];
+        if (resource_is_pod_level(a->name) && amounts_get(requests, a->name) == NULL)
+            amounts_set(requests, a->name, a->is);
+    }
+}
+
+static void fill_limits(struct amounts *limits, const struct amounts *requests, const struct amounts *inner,
+                        const struct json *spec)
+{
+    for (size_t i = 0; i < requests->count; i++) {
+        const struct amount *a = &requests->list[i];
+        const struct quantity *sum = amounts_get(inner, a->name);
+        if (resource_is_pod_level(a->name) && amounts_get(limits, a->name) == NULL && sum != NULL &&
+            all_have_limit(spec, a->name))
+            amounts_set(limits, a->name, a->is.nano > sum->nano ? a->is : *sum);
+    }
+}
+
 void fill_pod_resources(struct json_doc *d, struct json *spec)
 {
-    struct json *own = json_get(spec, "resources");
-    struct arena memory = {0};
     if (!pod_has_own_resources(spec))
         return;
+
+    SCOPED(arena_clear) struct arena memory = {0};
+    struct json *own = json_get(spec, "resources");
     struct amounts requests = amounts_from_json(&memory, json_get(own, "requests")),
                    limits = amounts_from_json(&memory, json_get(own, "limits"));
     const struct amounts inner_requests = container_amounts(&memory, spec, "requests"),
                          inner_limits = container_amounts(&memory, spec, "limits");
-    const size_t before = requests.count + limits.count;
-    for (const struct amount *a = inner_limits.list; a != NULL && a < inner_limits.list + inner_limits.count; a++)
-        if (is_pages(a->name) && amounts_get(&requests, a->name) == NULL && amounts_get(&limits, a->name) == NULL)
-            amounts_set(&limits, a->name, a->is);
-    /* Huge pages cannot be overcommitted, so their request is always the limit. */
-    for (size_t i = 0; i < inner_requests.count && limits.count > 0; i++) {
-        const struct amount *a = &inner_requests.list[i];
-        if (resource_is_pod_level(a->name) && !is_pages(a->name) && amounts_get(&requests, a->name) == NULL)
-            amounts_set(&requests, a->name, a->is);
-    }
-    for (size_t i = 0; i < limits.count; i++)
-        if (resource_is_pod_level(limits.list[i].name) && amounts_get(&requests, limits.list[i].name) == NULL)
-            amounts_set(&requests, limits.list[i].name, limits.list[i].is);
-    if (requests.count + limits.count > before) {
+    fill_page_limits(&limits, &requests, &inner_limits);
+    fill_requests(&requests, &limits, &inner_requests);
+    fill_limits(&limits, &requests, &inner_limits, spec);
+
+    if (limits.count > json_size(json_get(own, "limits")))
         json_set(d, own, "limits", amounts_to_json(&limits, d));
+    if (requests.count > json_size(json_get(own, "requests")))
         json_set(d, own, "requests", amounts_to_json(&requests, d));
-    }
-    arena_clear(&memory);
 }
 
 static void check_names(struct check *c, const struct json *v)

@@ -47,9 +47,16 @@ static void check_nomination(struct check *c, const struct json *pod, const stru
                       "may not be set on pods that are already bound to a node");
 }
 
+/* An image may name a user that a pod's spec cannot. */
+static void check_reported_uid(struct check *c, const struct json *v)
+{
+    if (json_int_or(v, 0) < 0 || json_int_or(v, 0) > UINT32_MAX)
+        check_fail(c, CHECK_INVALID, v, "must be between 0 and %u, inclusive", UINT32_MAX);
+}
+
 static void check_user(struct check *c, const struct json *v)
 {
-    check_member(c, v, "uid", check_id);
+    check_member(c, v, "uid", check_reported_uid);
     check_member(c, v, "gid", check_id);
     check_items(c, v, "supplementalGroups", check_id);
 }

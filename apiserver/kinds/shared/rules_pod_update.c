@@ -200,11 +200,6 @@ void check_pod_update(struct check *c, const struct json *object, const struct j
     SCOPED_DOC struct json_doc *d = json_doc_new();
     SCOPED(buf_release) struct buf text = {0};
     const struct json *now = munged(d, spec, was);
-    if (json_get(was, "resources") != NULL) { /* an earlier release may have stored them without their defaults */
-        struct json *filled = json_share(d, was);
-        fill_pod_resources(d, filled);
-        was = filled;
-    }
     if (!json_equal(now, was)) {
         difference(was, now, &text);
         check_fail_at(

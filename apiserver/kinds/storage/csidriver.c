@@ -106,8 +106,9 @@ static const struct field fields_csi_driver_spec[] = {
      .type = FIELD_BOOL,
      .proto = 11,
      .flags = FIELD_POINTER,
-     .since = SINCE_DISABLED,
-     .doc = "Whether pods avoid nodes without the driver. The feature is disabled."},
+     .fallback = "false",
+     .since = 37,
+     .doc = "Whether pods avoid nodes without the driver."},
     {.name = NULL},
 };
 

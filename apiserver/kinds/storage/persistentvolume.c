@@ -387,7 +387,6 @@ static const struct field fields_persistent_volume_spec[] = {
     {.name = "persistentVolumeReclaimPolicy",
      .type = FIELD_STRING,
      .proto = 5,
-     .fallback = "\"Retain\"",
      .one_of = reclaim_policies,
      .doc = "Action when its PVC is deleted: Retain, Delete or Recycle."},
     {.name = "storageClassName",
@@ -400,7 +399,6 @@ static const struct field fields_persistent_volume_spec[] = {
      .type = FIELD_STRING,
      .proto = 8,
      .flags = FIELD_POINTER,
-     .fallback = "\"Filesystem\"",
      .one_of = volume_modes,
      .doc = "Filesystem or Block."},
     {.name = "nodeAffinity",
@@ -415,23 +413,35 @@ static const struct field fields_persistent_volume_spec[] = {
      .doc = "VolumeAttributesClass of the volume."},
     {.name = NULL},
 };
+
+/* The inline volume of a VolumeAttachment has the same fields, but no defaults. */
+static void fill_spec(struct json_doc *d, struct json *v)
+{
+    if (json_string_at(v, "persistentVolumeReclaimPolicy").size == 0)
+        json_set_str(d, v, "persistentVolumeReclaimPolicy", "Retain");
+    if (json_get(v, "volumeMode") == NULL)
+        json_set_str(d, v, "volumeMode", "Filesystem");
+}
+
 static const struct type type_persistent_volume_spec = {.name = "PersistentVolumeSpec",
                                                  .doc = "Source, capacity and binding of a volume.",
                                                  .fields = fields_persistent_volume_spec,
+                                                 .fill = fill_spec,
                                                  .check = check_spec};
 
 /* In a VolumeAttachment, it describes a CSI volume that no PersistentVolume stands for. */
 static void check_inline_spec(struct check *c, const struct json *v)
 {
     static const char *const absent[] = {"claimRef", "capacity", "nodeAffinity", "storageClassName"};
+    const struct slice policy = json_string_at(v, "persistentVolumeReclaimPolicy");
     for (size_t i = 0; i < ARRAY_LEN(absent); i++)
         if (json_get(v, absent[i]) != NULL)
             check_fail_at(c, absent[i], CHECK_FORBIDDEN, NULL, "may not be specified in the context of inline volumes");
     if (json_get(v, "csi") == NULL)
         check_fail_at(c, "csi", CHECK_REQUIRED, NULL, "has to be specified in the context of inline volumes");
-    if (!slice_is(json_string_at(v, "persistentVolumeReclaimPolicy"), "Retain"))
+    if (policy.size > 0 && !slice_is(policy, "Retain"))
         check_fail_at(c, "persistentVolumeReclaimPolicy", CHECK_FORBIDDEN, NULL, "may only be Retain in the context of inline volumes");
-    if (!slice_is(json_string_at(v, "volumeMode"), "Filesystem"))
+    if (json_get(v, "volumeMode") != NULL && !slice_is(json_string_at(v, "volumeMode"), "Filesystem"))
         check_fail_at(c, "volumeMode", CHECK_FORBIDDEN, NULL, "may not specify volumeMode other than Filesystem in the context of inline volumes");
     check_sources(c, v, type_persistent_volume_source.fields);
 }

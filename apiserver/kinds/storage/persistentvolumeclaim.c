@@ -117,6 +117,28 @@ static void check_update(struct check *c, const struct json *object, const struc
                       attributes == NULL ? "nil" : "empty string");
 }
 
+/* dataSource supports only PVCs and VolumeSnapshots. Any other value there has no effect. */
+static bool is_old_source(const struct json *source)
+{
+    struct slice group = json_string_at(source, "apiGroup"), kind = json_string_at(source, "kind");
+    return (group.size == 0 && slice_is(kind, "PersistentVolumeClaim")) ||
+           (slice_is(group, "snapshot.storage.k8s.io") && slice_is(kind, "VolumeSnapshot"));
+}
+
+/* dataSource and dataSourceRef default to each other, unless dataSourceRef names a namespace. */
+static void complete(struct json_doc *d, struct json *v, UNUSED const struct json *old, UNUSED int64_t now_us)
+{
+    struct json *spec = json_get(v, "spec");
+    const struct json *ref = json_get(spec, "dataSourceRef");
+    if (ref == NULL && json_get(spec, "dataSource") != NULL && !is_old_source(json_get(spec, "dataSource")))
+        (void)json_remove(spec, "dataSource"); /* it exists */
+    const struct json *source = json_get(spec, "dataSource");
+    if (source != NULL && ref == NULL)
+        json_set(d, spec, "dataSourceRef", json_copy(d, source));
+    else if (source == NULL && ref != NULL && json_get(ref, "namespace") == NULL)
+        json_set(d, spec, "dataSource", json_copy(d, ref));
+}
+
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
     {.name = "Status", .type = "string", .doc = "Its phase."},
@@ -165,6 +187,7 @@ const struct kind kind_persistentvolumeclaim = {
     .subresources = subresources,
     .columns = columns,
     .row = row,
+    .complete = complete,
     .check_update = check_update,
     .no_generation = true,
     .delete_answers_object = true,

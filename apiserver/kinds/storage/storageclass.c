@@ -205,7 +205,9 @@ static bool is_default(const struct json *o)
 
 static void row(const struct json *o, const struct column_now *now, struct cells *out)
 {
-    cells_printf(out, "%.*s%s", SLICE_ARGS(json_string_at(o, "metadata.name")), is_default(o) ? " (default)" : "");
+    const struct slice name = json_string_at(o, "metadata.name");
+    const bool marked = now->default_class.size > 0 ? slice_equal(name, now->default_class) : is_default(o);
+    cells_printf(out, "%.*s%s", SLICE_ARGS(name), marked ? " (default)" : "");
     cells_add(out, json_string_at(o, "provisioner"));
     cells_or(out, json_string_at(o, "reclaimPolicy"), "Delete");
     cells_or(out, json_string_at(o, "volumeBindingMode"), "Immediate");

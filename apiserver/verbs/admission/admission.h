@@ -88,6 +88,8 @@ int admission_storage_class(const struct admission *a, struct failure *f);
 int admission_ingress_class(const struct admission *a, struct failure *f);
 /* The kind of the classes that objects of kind `k` may name; NULL: they name none. */
 const struct kind *admission_class_kind(const struct kind *k);
+/* The class that a new object of kind `k` gets if it names none: the newest default one. NULL: there is none. */
+const struct json *admission_default_class(const struct kind *k, const struct json *const *classes, size_t count);
 
 /* StorageObjectInUseProtection: a new PVC, PV or VolumeAttributesClass gets the finalizer that keeps it while it is in
  * use. */

@@ -58,17 +58,24 @@ static bool comes_first(const struct json *a, const struct json *b)
     return order > 0;
 }
 
+const struct json *admission_default_class(const struct kind *k, const struct json *const *classes, size_t count)
+{
+    const struct json *chosen = NULL;
+    for (size_t i = 0; i < count; i++)
+        if (is_default(rule_of(k), classes[i]) && (chosen == NULL || comes_first(classes[i], chosen)))
+            chosen = classes[i];
+    return chosen;
+}
+
 static int fill_class(const struct admission *a, const struct kind *k)
 {
     const struct class_rule *rule = rule_of(k);
-    const struct json *chosen = NULL, *o = a->object;
+    const struct json *o = a->object;
     const struct verb_facts *v = a->v;
     if (v->kind != k || a->old != NULL || json_get(json_get(o, "spec"), rule->field) != NULL ||
         json_get(json_at(o, "metadata.annotations"), rule->elsewhere) != NULL)
         return 0;
-    for (size_t i = 0; i < v->class_count; i++)
-        if (is_default(rule, v->classes[i]) && (chosen == NULL || comes_first(v->classes[i], chosen)))
-            chosen = v->classes[i];
+    const struct json *chosen = admission_default_class(k, v->classes, v->class_count);
     if (chosen != NULL)
         json_set_string(a->d, json_ensure_object(a->d, a->object, "spec"), rule->field,
                         json_string_at(chosen, "metadata.name"));

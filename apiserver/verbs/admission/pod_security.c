@@ -3,13 +3,12 @@
 
 #include "apiserver/fields/lookup.h"
 #include "apiserver/verbs/admission/pod_security.h"
+#include "common/kube/version.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define VERSION_OF_LATEST 36
-
-static int version_of(int named) { return named == SECURITY_LATEST ? VERSION_OF_LATEST : named; }
+static int version_of(int named) { return named == SECURITY_LATEST ? KUBE_MINOR_NUMBER : named; }
 
 /* --- offending containers and values --- */
 

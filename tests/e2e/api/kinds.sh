@@ -81,7 +81,7 @@ expect "a claim's row" '^c +Pending ' "$(kubectl get pvc --no-headers)"
 expect "a daemon set's row" '^d +0 +0 +0 +0 +0 +<none> ' "$(kubectl get ds --no-headers)"
 kubectl scale statefulset s --replicas=2 >/dev/null || fail "scale"
 expect "a stateful set's row" '^s +0/2 ' "$(kubectl get sts --no-headers)"
-expect "what must not change" 'updates to statefulset spec for fields other than' "$(kubectl patch sts s -p '{"spec":{"serviceName":"t"}}' 2>&1)"
+expect "what must not change" 'spec.serviceName: Invalid value: "t": field is immutable' "$(kubectl patch sts s -p '{"spec":{"serviceName":"t"}}' 2>&1)"
 
 step "versions"
 out=$(kubectl apply -f - 2>&1 <<'YAML'

@@ -96,6 +96,37 @@ static void test_upgrade(void **state)
     EXPECT(f, {"GET " ADDRESSES "/10.96.0.7", "", 404, "NotFound"});
 }
 
+#define SETS "/apis/apps/v1/namespaces/default/statefulsets"
+#define SET(name, policy)                                                                                              \
+    "{'metadata':{'name':'" name "'},'spec':{'podManagementPolicy':'" policy "','selector':{'matchLabels':{'a':'b'}}," \
+    "'template':{'metadata':{'labels':{'a':'b'}},'spec':{" CONTAINERS "}}}}"
+#define AUTOSCALERS "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
+#define TO_ZERO                                                                                                        \
+    "{'metadata':{'name':'a'},'spec':{'scaleTargetRef':{'apiVersion':'apps/v1','kind':'Deployment','name':'d'},"       \
+    "'minReplicas':0,'maxReplicas':1,'metrics':[{'type':'External','external':{'metric':{'name':'m'},"                 \
+    "'target':{'type':'Value','value':'1'}}}]}}"
+#define DRIVERS "/apis/storage.k8s.io/v1/csidrivers"
+
+static void test_values_of_1_37_wait_for_all_masters(void **state)
+{
+    struct fixture *f = *state;
+    start(f);
+    other_master_runs(f, "{'minor':36}");
+    EXPECT(f, {"POST " SETS, SET("old", "OrderedReady"), 201, "'rollingUpdate':{'partition':0}"},
+           {"POST " AUTOSCALERS, TO_ZERO, 422, "spec.minReplicas: Forbidden: needs Kubernetes 1.37"},
+           {"POST " DRIVERS, "{'metadata':{'name':'a'}}", 201, "'seLinuxMount':false}"},
+           {"POST " DRIVERS, "{'metadata':{'name':'b'},'spec':{'preventPodSchedulingIfMissing':true}}", 422,
+            "needs Kubernetes 1.37"});
+
+    other_master_runs(f, "{'minor':37}");
+    EXPECT(f, {"POST " SETS, SET("new", "OrderedReady"), 201, "'rollingUpdate':{'partition':0,'maxUnavailable':1}"},
+           {"PUT " SETS "/new", SET("new", "OrderedReady"), 200, "'generation':1,"},
+           {"PUT " SETS "/old", SET("old", "OrderedReady"), 200, "'generation':1,"},
+           {"POST " SETS, SET("parallel", "Parallel"), 201, "'rollingUpdate':{'partition':0}"},
+           {"POST " AUTOSCALERS, TO_ZERO, 201, "'minReplicas':0"},
+           {"POST " DRIVERS, "{'metadata':{'name':'b'}}", 201, "'preventPodSchedulingIfMissing':false"});
+}
+
 static void test_new_cluster(void **state)
 {
     struct fixture *f = *state;
@@ -314,6 +345,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_upgrade, setup_store, teardown),
+        cmocka_unit_test_setup_teardown(test_values_of_1_37_wait_for_all_masters, setup_store, teardown),
         cmocka_unit_test_setup_teardown(test_older_records_are_strict, setup_store, teardown),
         cmocka_unit_test_setup_teardown(test_older_bindings, setup_store, teardown),
         cmocka_unit_test_setup_teardown(test_new_cluster, setup_store, teardown),

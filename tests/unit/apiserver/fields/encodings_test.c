@@ -248,8 +248,8 @@ static void check_similar_items(const struct subject *s, struct generator *g)
 static void check_row(const struct subject *s)
 {
     struct buf row = {0}, expected = {0};
-    format_row(s->kind, EVENT_TABLE, s->text, NOW_MS, &row);
-    columns_row(s->kind, s->tree, &(struct column_now){NOW_MS}, &expected);
+    format_row(s->kind, EVENT_TABLE, s->text, (struct column_now){.wall_ms = NOW_MS}, &row);
+    columns_row(s->kind, s->tree, &(struct column_now){.wall_ms = NOW_MS}, &expected);
 
     expect(s, "the row", json_member(buf_slice(&row), "cells"), &expected);
     assert_true(json_same(json_at(parsed(s->d, buf_slice(&row)), "object.metadata"), json_get(s->tree, "metadata")));
@@ -328,7 +328,8 @@ static void test_a_column_shows_a_manager(void **state)
     (void)state;
 
     format_row(&(struct kind){.group = "a.b", .name = "Pod", .columns = columns}, EVENT_TABLE_NONE,
-               SLICE("{\"metadata\":{\"name\":\"a\",\"managedFields\":[{\"manager\":\"helm\"}]}}"), NOW_MS, &row);
+               SLICE("{\"metadata\":{\"name\":\"a\",\"managedFields\":[{\"manager\":\"helm\"}]}}"),
+               (struct column_now){.wall_ms = NOW_MS}, &row);
     assert_string_equal(row.data, "{\"cells\":[\"helm\"],\"object\":null}");
     buf_release(&row);
 }

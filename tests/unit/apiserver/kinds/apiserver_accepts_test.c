@@ -450,7 +450,7 @@ static void test_kept(void **state)
     run(*state, "PATCH /api/v1/nodes/n", "{'spec':{'unschedulable':true}}", 200, "'unschedulable':true");
     run(*state, "POST /apis/apps/v1/namespaces/default/statefulsets", SET("data"), 201, "{");
     run(*state, "PATCH /apis/apps/v1/namespaces/default/statefulsets/s", "{'spec':{'serviceName':'other'}}", 422,
-        "updates to statefulset spec for fields other than");
+        "spec.serviceName: Invalid value");
     run(*state, "POST " DEPLOYMENTS, DEPLOYMENT("1"), 201, "{");
     run(*state, "PUT " DEPLOYMENTS "/d/scale", "{}", 400, "name must be provided");
     run(*state, "PATCH " DEPLOYMENTS "/d/status", "{'status':{'replicas':-1}}", 422,

@@ -87,7 +87,7 @@ static const struct sample {
     {&kind_csidriver, "{'metadata':{'name':'x'},'spec':{}}",
      "{'spec':{'attachRequired':true,'podInfoOnMount':false,'volumeLifecycleModes':['Persistent'],'sto"
      "rageCapacity':false,'fsGroupPolicy':'ReadWriteOnceWithFSType','requiresRepublish':false,'seLinux"
-     "Mount':false}}"},
+     "Mount':false,'preventPodSchedulingIfMissing':false}}"},
     {&kind_csinode, "{'metadata':{'name':'x'},'spec':{'drivers':[{'name':'d','nodeID':'n'}]}}",
      "{'spec':{'drivers':[{'name':'d','nodeID':'n','topologyKeys':null}]}}"},
     {&kind_csistoragecapacity, "{'metadata':{'name':'x'},'storageClassName':'c','capacity':'1024Mi'}",
@@ -1070,7 +1070,7 @@ static void test_rows(void **state)
         struct json_doc *d = json_doc_new();
         struct buf row = {0}, wanted = {0}, definitions = {0};
         struct json *columns = NULL;
-        columns_row(rows[i].kind, parse(d, rows[i].object), &(struct column_now){NOW_US / 1000}, &row);
+        columns_row(rows[i].kind, parse(d, rows[i].object), &(struct column_now){.wall_ms = NOW_US / 1000}, &row);
         json_print(parse(d, rows[i].row), &wanted);
         same(rows[i].kind->name, &row, wanted.data);
         columns_definitions(rows[i].kind, &definitions);
@@ -1127,7 +1127,7 @@ static void test_signing_request(void **state)
                          parse(d, "{'status':{'certificate':'" CERTIFICATE "','conditions':null}}"), &r, &f));
     assert_ok(json_parse(d, buf_slice(&r.bytes), &issued, NULL));
     buf_reset(&text);
-    columns_row(k, issued, &(struct column_now){NOW_US / 1000}, &text);
+    columns_row(k, issued, &(struct column_now){.wall_ms = NOW_US / 1000}, &text);
     assert_string_equal(text.data, "[\"c\",\"0s\",\"example.com/s\",\"bob\",\"<none>\",\"Approved,Issued\"]");
     buf_reset(&r.bytes);
     v.subresource = "approval";

@@ -536,7 +536,7 @@ static void test_stateful_sets(void **state)
     wants(o, "spec.replicas", "1");
     wants(o, "spec.serviceName", "\"\"");
     wants(o, "spec.podManagementPolicy", "\"OrderedReady\"");
-    wants(o, "spec.updateStrategy", "{\"type\":\"RollingUpdate\",\"rollingUpdate\":{\"partition\":0}}");
+    wants(o, "spec.updateStrategy", "{\"type\":\"RollingUpdate\",\"rollingUpdate\":{\"partition\":0,\"maxUnavailable\":1}}");
     wants(o, "spec.persistentVolumeClaimRetentionPolicy", "{\"whenDeleted\":\"Retain\",\"whenScaled\":\"Retain\"}");
     wants(o, "spec.volumeClaimTemplates",
           "[{\"kind\":\"PersistentVolumeClaim\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"data\"},"
@@ -544,10 +544,7 @@ static void test_stateful_sets(void **state)
           "\"volumeMode\":\"Filesystem\"},\"status\":{\"phase\":\"Pending\"}}]");
     wants(o, "status", "{\"replicas\":0,\"availableReplicas\":0}");
     refuses(f, "PATCH " SETS "/s", "{\"spec\":{\"serviceName\":\"x\"}}", 422,
-            "StatefulSet.apps \"s\" is invalid: spec: Forbidden: updates to statefulset spec for fields other than "
-            "'replicas', 'ordinals', "
-            "'template', 'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and "
-            "'minReadySeconds' are forbidden");
+            "StatefulSet.apps \"s\" is invalid: spec.serviceName: Invalid value: \"x\": field is immutable");
     assert_int_equal(ask(f, "PATCH " SETS "/s/scale", "{\"spec\":{\"replicas\":3}}", d, &o), 200);
     wants(o, "status.selector", "\"app=web\"");
     shows(f, SETS, "[\"s\",\"0/3\",\"0s\",\"c\",\"i:1\"]");

@@ -281,7 +281,7 @@ static const struct rule_row specs[] = {
     {"'volumes':[{'name':'v','image':{'reference':'a','pullPolicy':'x'}}]", "NotSupported",
      "spec.volumes[0].image.pullPolicy", "\"Always\", \"IfNotPresent\", \"Never\""},
     {"'volumes':[{'name':'v','image':{'reference':'a'}}]", NULL, NULL, NULL},
-    {"'hostPID':true,'shareProcessNamespace':true", "Invalid", "spec.securityContext.shareProcessNamespace",
+    {"'hostPID':true,'shareProcessNamespace':true", "Invalid", "spec.shareProcessNamespace",
      "ShareProcessNamespace and HostPID cannot both be enabled"},
     {"'ephemeralContainers':[{'name':'e','image':'i'}]", "Forbidden", "spec.ephemeralContainers",
      "cannot be set on create"},

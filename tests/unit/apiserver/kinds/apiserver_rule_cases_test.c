@@ -12,7 +12,7 @@ struct replay {
     struct json_doc *d;
     FILE *record;
     size_t line, failures;
-    struct slice collection, prefix, template, version;
+    struct slice collection, prefix, template;
     struct json *base;
     bool stored;
 };
@@ -90,8 +90,8 @@ static void expect(struct replay *r, char *request, const struct json *object, s
         r->failures++;
     }
     if (r->record != NULL)
-        assert_true(fprintf(r->record, "%zu\t%.*s\t%s\t%s\t%.*s\t%s\n", r->line, SLICE_ARGS(r->version), request,
-                            body.data, SLICE_ARGS(outcome), wanted.data) > 0);
+        assert_true(fprintf(r->record, "%zu\t%s\t%s\t%.*s\t%s\n", r->line, request, body.data, SLICE_ARGS(outcome),
+                            wanted.data) > 0);
     client_release(&c);
     buf_release(&body);
     buf_release(&wanted);
@@ -149,7 +149,6 @@ static void test_cases(void **state)
         struct slice rest = slice_cut(&all, '\n');
         if (rest.size == 0 || rest.data[0] == '#')
             continue;
-        r.version = rest.data[0] == '[' ? slice_cut(&rest, ' ') : SLICE("");
         const struct slice word = slice_cut(&rest, ' ');
         if (word.data[0] == '/') {
             begin_object(&r, word, rest);
@@ -184,6 +183,13 @@ static void test_other_requests(void **state)
          201, ""},
         {"POST " PODS "/p/binding", "{\"metadata\":{\"name\":\"p\"},\"target\":{\"name\":\"m\"}}", 409,
          "\"kind\":\"pods/binding\""},
+        {"POST " PODS "/p/binding", "{\"metadata\":{\"name\":\"p\"},\"target\":{\"name\":\"Bad_Name/../x\"}}", 422,
+         "\"field\":\"target.name\""},
+        {"POST /api/v1/namespaces/default/services",
+         "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"type\":\"LoadBalancer\",\"externalTrafficPolicy\":\"Local\","
+         "\"healthCheckNodePort\":30001,\"ports\":[{\"port\":1,\"nodePort\":30001}]}}",
+         500, "HealthCheck NodePort 30001: provided port is already allocated"},
+        {"GET /apis/resource.k8s.io/v1/resourceslices?fieldSelector=spec.pool.name%3Dp", "", 200, ""},
         {"POST " PODS "/p/eviction", "{\"metadata\":{\"name\":\"q\"}}", 400, "name in Eviction object\""},
         {"DELETE " PODS "/p", "{\"preconditions\":{\"uid\":\"x\"}}", 409, "\"kind\":\"Pod\""},
         {"POST " PODS "/p/exec?command=a&dryRun=All", "", 400, "dryRun is not supported"},
@@ -200,9 +206,32 @@ static void test_other_requests(void **state)
     }
 }
 
+static void test_only_the_effective_class_is_marked(void **state)
+{
+    static const char *const names[] = {"first", "second"};
+    struct fixture *f = *state;
+    SCOPED(client_release) struct client table = {.status = 0};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        SCOPED(client_release) struct client c = {.status = 0};
+        SCOPED_TEXT char *body = mem_printf("{\"provisioner\":\"a.b/c\",\"metadata\":{\"name\":\"%s\",\"annotations\":"
+                                            "{\"storageclass.kubernetes.io/is-default-class\":\"true\"}}}",
+                                            names[i]);
+        direct_run_ms(&f->d, 2000);
+        client_send(f, &c, "POST /apis/storage.k8s.io/v1/storageclasses", "application/json", NULL, slice_str(body));
+        assert_int_equal(c.status, 201);
+    }
+
+    client_send(f, &table, "GET /apis/storage.k8s.io/v1/storageclasses", "application/json;as=Table;v=v1;g=meta.k8s.io",
+                NULL, SLICE(""));
+    assert_true(contains(&table.answer, SLICE("\"cells\":[\"first\",")));
+    assert_true(contains(&table.answer, SLICE("\"cells\":[\"second (default)\",")));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(test_cases, setup, teardown),
-                                       cmocka_unit_test_setup_teardown(test_other_requests, setup, teardown)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_cases, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_other_requests, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_only_the_effective_class_is_marked, setup, teardown)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -496,7 +496,7 @@ static void row_is(const char *pod, const char *wanted)
 {
     struct json_doc *d = json_doc_new();
     struct buf out = {0};
-    columns_row(&kind_pod, parse(d, pod), &(struct column_now){1767323045000}, &out);
+    columns_row(&kind_pod, parse(d, pod), &(struct column_now){.wall_ms = 1767323045000}, &out);
     assert_string_equal(out.data, wanted);
     buf_release(&out);
     json_doc_free(d);

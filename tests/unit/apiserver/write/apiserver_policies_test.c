@@ -667,6 +667,27 @@ static void policies_mutate_custom_resources_with_parameters(void **state)
         {WIDGET, 201, "'b':'example.com/v1!'"}, {WIDGET, 201, "'apiVersion':'example.com/v2'"});
 }
 
+#define ADD_REQUESTING_SIDECAR                                                                                         \
+    PATCH("[JSONPatch{op: ~add~, path: ~/spec/containers/-~, value: Object.spec.containers{name: ~s~, image: ~s~,"     \
+          " resources: Object.spec.containers.resources{requests: {~cpu~: ~50m~}}}}]")
+
+static void derived_values_follow_mutations(void **state)
+{
+    RUN(*state, {"POST " NS "/serviceaccounts", "{'metadata':{'name':'default'}}", 201, ""},
+        MUTATE("pods", ADD_REQUESTING_SIDECAR, ""),
+        {DRY_POD,
+         "{'metadata':{'name':'m'},'spec':{'resources':{'limits':{'cpu':'1'}},"
+         "'containers':[{'name':'c','image':'i','resources':{'requests':{'cpu':'100m'}}}]}}",
+         201, "'resources':{'limits':{'cpu':'1'},'requests':{'cpu':'150m'}}"},
+        {DRY_POD, POD_WITH(""), 201, "'qosClass':'Burstable'"}, DROP_MUTATORS,
+        MUTATE("persistentvolumeclaims", PATCH("[JSONPatch{op: ~replace~, path: ~/spec/dataSource/name~, value: ~b~}]"),
+               ""),
+        {"POST " NS "/persistentvolumeclaims",
+         "{'metadata':{'name':'c'},'spec':{'accessModes':['ReadWriteOnce'],'resources':{'requests':{'storage':'1'}},"
+         "'dataSource':{'kind':'PersistentVolumeClaim','name':'a'}}}",
+         201, "'dataSourceRef':{'kind':'PersistentVolumeClaim','name':'b'}"});
+}
+
 /* The webhook sees the policy's result, and is called again after the policy's second run. */
 static void policies_and_webhooks_take_turns(void **state)
 {
@@ -722,8 +743,8 @@ static void pod_security_versions(void **state)
         SECURE("restricted", "v1.34"), {DRY_POD, UNMASKED, 403, "runAsUser=0"}, SECURE("restricted", "v1.35"),
         {DRY_POD, UNMASKED, 403,
          "v1.35\\': procMount (container \\'c\\' must not set securityContext.procMount to \\'Unmasked\\')'"},
-        SECURE("baseline", "v1.37"), {DRY_POD, TUNED, 201, ""}, SECURE("baseline", "latest"),
-        {DRY_POD, TUNED, 403, "forbidden sysctls"}, {DRY_POD, UNMASKED, 201, ""},
+        SECURE("baseline", "v1.36"), {DRY_POD, TUNED, 403, "forbidden sysctls"}, SECURE("baseline", "latest"),
+        {DRY_POD, TUNED, 201, ""}, {DRY_POD, UNMASKED, 201, ""},
         {DRY_POD, PROBING, 403,
          "probe or lifecycle host (container \\'c\\' uses probe or lifecycle host \\'192.0.2.1\\')"});
 }
@@ -942,6 +963,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_status_cannot_take_a_namespace_out_of_a_selector, setup, teardown),
         cmocka_unit_test_setup_teardown(mutating_policies_are_validated, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_mutate, setup, teardown),
+        cmocka_unit_test_setup_teardown(derived_values_follow_mutations, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_mutate_custom_resources_with_parameters, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_and_webhooks_take_turns, setup, teardown),
         cmocka_unit_test_setup_teardown(newer_functions_wait_for_all_masters, setup, teardown),

@@ -6,6 +6,8 @@
 #include "common/encoding/json.h"
 #include "tests/support/api/api_fixture.h"
 
+#include "apiserver/verbs/disruption.h"
+
 #include <stdio.h>
 
 #define NS "/api/v1/namespaces/default"
@@ -143,6 +145,15 @@ static void test_budget_explains(void **state)
         assert_int_equal(evict(f, "a", "", d, &v), 429);
         assert_non_null(strstr(json_string_at(json_element(json_at(v, "details.causes"), 0), "message").data, rows[i][1]));
     }
+
+    SCOPED(buf_release) struct buf many = {0};
+    for (size_t i = 0; i <= DISRUPTED_PODS_MAX; i++)
+        buf_printf(&many, "%s\"p%zu\":\"2026-01-01T00:00:00Z\"", i == 0 ? "{\"status\":{\"disruptedPods\":{" : ",", i);
+    buf_append_str(&many, "}}}");
+    assert_int_equal(ask(f, "PATCH " PDBS "/guard/status", many.data, d, &v), 200);
+    direct_run_ms(&f->d, 50);
+    assert_int_equal(evict(f, "a", "", d, &v), 403);
+    assert_string_equal(json_string_at(json_element(json_at(v, "details.causes"), 0), "reason").data, "DisruptionBudget");
     json_doc_free(d);
 }
 
