@@ -162,6 +162,7 @@ static void authorizer_make(struct apiserver *a)
         .volumes = a->caches[kinds_index(&kind_persistentvolume)],
         .attachments = a->caches[kinds_index(&kind_volumeattachment)],
         .slices = a->caches[kinds_index(&kind_resourceslice)],
+        .certificate_requests = a->caches[kinds_index(&kind_podcertificaterequest)],
     };
     a->authorizer = NEW(struct authorizer);
     *a->authorizer = (struct authorizer){.rbac = rbac_new(&rbac, migration_is_obsolete_binding), .nodes = nodes};

@@ -19,5 +19,7 @@ int authn_token(struct api_request *r, struct slice token, const struct json *au
 
 /* 0, or ERR_FORBIDDEN if a role or binding would grant a permission that the user does not have. */
 int escalation_check(struct api_request *r, const struct json *object, const struct json *old);
+/* True if an update changes only owners and finalizers. The garbage collector needs no special right for that. */
+bool only_collects_garbage(struct json_doc *d, const struct json *object, const struct json *old);
 
 #endif

@@ -172,7 +172,7 @@ static int refuse_missing(struct grants *g, const struct json *object)
 
 /* The garbage collector changes owners and finalizers of roles whose permissions it does not hold. Labels are not
  * exempt: they select the roles that a ClusterRole aggregates. */
-static bool only_collects_garbage(struct json_doc *d, const struct json *object, const struct json *old)
+bool only_collects_garbage(struct json_doc *d, const struct json *object, const struct json *old)
 {
     static const char *const exempt[] = {"ownerReferences", "finalizers", "managedFields", "resourceVersion"};
     struct json *now = json_share(d, object), *was = json_share(d, old);

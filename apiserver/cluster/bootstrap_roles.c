@@ -120,6 +120,8 @@ static const struct rule issuer_discovery[] = {
      .paths = "/.well-known/openid-configuration /.well-known/openid-configuration/ /openid/v1/jwks /openid/v1/jwks/"},
     {0}};
 
+static const struct rule bundle_discovery[] = {{"certificates.k8s.io", "clustertrustbundles", READ, NULL, NULL}, {0}};
+
 static const struct rule node_proxier[] = {
     {"core", "services endpoints", "list watch", NULL, NULL},
     {"core", "nodes", READ, NULL, NULL},
@@ -252,6 +254,8 @@ static const struct rule node[] = {
     {"core", "endpoints persistentvolumeclaims persistentvolumes", "get", NULL, NULL},
     {"core", "persistentvolumeclaims/status", "get patch update", NULL, NULL},
     {"certificates.k8s.io", "certificatesigningrequests", "create get list watch", NULL, NULL},
+    {"certificates.k8s.io", "clustertrustbundles", READ, NULL, NULL},
+    {"certificates.k8s.io", "podcertificaterequests", "create get list watch", NULL, NULL},
     {"coordination.k8s.io", "leases", "create delete get patch update", NULL, NULL},
     {"storage.k8s.io", "volumeattachments", "get", NULL, NULL},
     {"storage.k8s.io", "csidrivers", READ, NULL, NULL},
@@ -367,6 +371,10 @@ static const struct controller_role {
       {"batch", "jobs/finalizers jobs/status", "update", NULL, NULL},
       {"core", "pods", "create delete list patch watch", NULL, NULL},
       EVENTS}},
+    {CONTROLLER "kube-apiserver-serving-clustertrustbundle-publisher",
+     {{"certificates.k8s.io", "signers", "attest", NULL, "kubernetes.io/kube-apiserver-serving"},
+      {"certificates.k8s.io", "clustertrustbundles", "create delete list update watch", NULL, NULL},
+      EVENTS}},
     {CONTROLLER "legacy-service-account-token-cleaner",
      {{"core", "configmaps", "get", NULL, "kube-apiserver-legacy-service-account-token-tracking"},
       {"core", "secrets", "delete patch", NULL, NULL}}},
@@ -393,6 +401,8 @@ static const struct controller_role {
      {{"core", "pods", "delete list watch", NULL, NULL},
       {"core", "nodes", READ, NULL, NULL},
       {"core", "pods/status", "patch", NULL, NULL}}},
+    {CONTROLLER "podcertificaterequestcleaner",
+     {{"certificates.k8s.io", "podcertificaterequests", "delete get list watch", NULL, NULL}}},
     {CONTROLLER "pv-protection-controller",
      {{"core", "persistentvolumes", "get list update watch", NULL, NULL}, EVENTS}},
     {CONTROLLER "pvc-protection-controller",
@@ -481,6 +491,7 @@ static const struct role roles[] = {
     {"system:monitoring", NULL, NULL, {monitoring}},
     {"system:auth-delegator", NULL, NULL, {auth_delegator}},
     {"system:service-account-issuer-discovery", NULL, NULL, {issuer_discovery}},
+    {"system:cluster-trust-bundle-discovery", NULL, NULL, {bundle_discovery}},
     {"system:node-proxier", NULL, NULL, {node_proxier}},
     {"keelson:ingress", NULL, NULL, {ingress}},
     {HOST_NETPROXY, NULL, NULL, {netproxy}},
@@ -516,6 +527,7 @@ static const struct binding bindings[] = {
     {"system:public-info-viewer", "system:authenticated system:unauthenticated", NULL, NULL},
     {"system:monitoring", "system:monitoring", NULL, NULL},
     {"system:service-account-issuer-discovery", "system:serviceaccounts", NULL, NULL},
+    {"system:cluster-trust-bundle-discovery", "system:serviceaccounts", NULL, NULL},
     {"system:node-proxier", NULL, "system:kube-proxy", NULL},
     {"keelson:ingress", NULL, "keelson-ingress", NULL},
     {HOST_NETPROXY, HOST_NETPROXY, NULL, NULL},

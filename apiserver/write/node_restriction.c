@@ -7,6 +7,7 @@
 #include "apiserver/auth/authz/node_authz.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/core/pod_uses.h"
+#include "apiserver/write/node_certificates.h"
 #include "apiserver/write/write_parts.h"
 #include "common/kube/archive_api.h"
 #include "common/kube/node_labels.h"
@@ -300,6 +301,8 @@ int node_restriction_check(struct api_request *r, const struct json *object, con
         return check_slice(r, node, object, old);
     if (k == &kind_certificatesigningrequest && old == NULL)
         return check_certificate_request(r, node, object);
+    if (k == &kind_podcertificaterequest)
+        return node_certificates_check(r, node, object, old);
     return k == &kind_lease || k == &kind_csinode ? check_named(r, node, object, old) : 0;
 }
 

@@ -335,7 +335,7 @@ int node_restriction_check(struct api_request *r, const struct json *object, con
 /* The same for a TokenRequest, which must be bound to a pod of that node. */
 int node_restriction_token(struct api_request *r, const struct json *token_request);
 
-/* signers.c: 0, or ERR_FORBIDDEN if the user may not approve or sign a CSR for its signer. 0 for other kinds. */
+/* signers.c: 0, or an error if the user may not approve, sign or attest for the object's signer. 0 for other kinds. */
 int signers_check(struct api_request *r, const struct json *object, const struct json *old);
 
 /* policy_rights.c: 0, or an error if the user may not read the parameters that a policy or binding names. */

@@ -214,7 +214,7 @@ static int add_usages(X509 *c, X509 *ca, const char *const *names, struct err *r
     return code;
 }
 
-static bool seconds_of(const ASN1_TIME *time, int64_t *ret)
+bool pki_seconds_of(const ASN1_TIME *time, int64_t *ret)
 {
     struct tm parts;
     if (ASN1_TIME_to_tm(time, &parts) != 1)
@@ -239,7 +239,7 @@ static int sign(const struct pki_signing *s, const X509_REQ *request, X509 *ca, 
                 X509 **ret, struct err *reterr)
 {
     int64_t ca_until_s, until_s = now_s + s->duration_s - (s->duration_s < SHORT_S ? 0 : PKI_BACKDATED_S);
-    if (!seconds_of(X509_get0_notAfter(ca), &ca_until_s) || ca_until_s <= now_s)
+    if (!pki_seconds_of(X509_get0_notAfter(ca), &ca_until_s) || ca_until_s <= now_s)
         return err_set(reterr, ERR_TLS, "the CA %s has expired", s->ca_certificate_file);
     X509 *c = pki_begin_certificate(X509_REQ_get0_pubkey((X509_REQ *)(uintptr_t)request), now_s - PKI_BACKDATED_S,
                                     MIN(until_s, ca_until_s));
@@ -296,7 +296,7 @@ int pki_certificate_until(struct slice pem, int64_t *ret_s, struct err *reterr)
 {
     BIO *b = memory(pem);
     X509 *c = b == NULL ? NULL : PEM_read_bio_X509(b, NULL, NULL, PKI_NO_PASSWORD);
-    bool read = c != NULL && seconds_of(X509_get0_notAfter(c), ret_s);
+    bool read = c != NULL && pki_seconds_of(X509_get0_notAfter(c), ret_s);
     X509_free(c);
     BIO_free(b);
     return read ? 0

@@ -20,6 +20,7 @@ int pki_load_authority(const char *certificate_file, const char *key_file, X509 
                        struct err *reterr);
 /* A certificate with version, serial number, validity and public key; subject and extensions are the caller's. */
 X509 *pki_begin_certificate(EVP_PKEY *key, int64_t from_s, int64_t until_s);
+bool pki_seconds_of(const ASN1_TIME *time, int64_t *ret); /* since 1970 */
 bool pki_add_name(X509_NAME *name, const char *field, const char *value);
 bool pki_add_extension(X509 *certificate, X509 *issuer, int nid, const char *value);
 

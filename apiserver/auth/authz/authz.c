@@ -44,7 +44,8 @@ static const struct rule rules[] = {
     {.user = "system:kube-controller-manager",
      .resources = "clusterroles",
      .verbs = "escalate"}, /* their aggregation */
-    {.user = "system:kube-controller-manager", .resources = "signers", .verbs = "approve,sign"},
+    {.user = "system:kube-controller-manager", .resources = "signers", .verbs = "approve,attest,sign"},
+    {.user = "system:kube-controller-manager", .resources = "clustertrustbundles", .verbs = "create"},
     {.user = "system:kube-controller-manager",
      .verbs = "create",
      .resources = "tokenreviews,subjectaccessreviews,localsubjectaccessreviews"},

@@ -173,6 +173,21 @@ static bool selects_own_slices(const struct question *q, struct buf *why)
            no(why, "can only list/watch/deletecollection resourceslices with nodeName field selector");
 }
 
+static bool own_request(const struct question *q, struct buf *why)
+{
+    SCOPED_TEXT char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(q->a->namespace), SLICE_ARGS(q->a->name));
+    const struct cached *o = basis_get(q->basis, q->z->certificate_requests, slice_str(key));
+    return related(
+        q, o != NULL && slice_equal(cached_field(&kind_podcertificaterequest, o, SLICE("spec.nodeName")), q->node),
+        why);
+}
+
+static bool selects_own_requests(const struct question *q, struct buf *why)
+{
+    return slice_equal(q->a->selected_node, q->node) ||
+           no(why, "can only list/watch podcertificaterequests with nodeName field selector");
+}
+
 /* --- pods, and what has the node's name --- */
 
 static bool own_pod(const struct question *q, struct buf *why)
@@ -246,6 +261,10 @@ static const struct row {
     {"resource.k8s.io", "resourceslices", "", "list,watch,deletecollection", selects_own_slices},
     {"node.k8s.io", "runtimeclasses", "", READ, NULL},
     {"certificates.k8s.io", "certificatesigningrequests", "", "create," READ, NULL},
+    {"certificates.k8s.io", "clustertrustbundles", "", READ, NULL},
+    {"certificates.k8s.io", "podcertificaterequests", "", "create", NULL},
+    {"certificates.k8s.io", "podcertificaterequests", "", "get", own_request},
+    {"certificates.k8s.io", "podcertificaterequests", "", "list,watch", selects_own_requests},
     {"authentication.k8s.io", "tokenreviews", "", "create", NULL},
     {"authorization.k8s.io", "subjectaccessreviews", "", "create", NULL},
     {"authorization.k8s.io", "localsubjectaccessreviews", "", "create", NULL},

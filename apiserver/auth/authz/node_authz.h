@@ -11,7 +11,7 @@
 
 struct node_authz {
     struct node_graph *graph;
-    struct watch_cache *pods, *claims, *volumes, *attachments, *slices; /* borrowed */
+    struct watch_cache *pods, *claims, *volumes, *attachments, *slices, *certificate_requests; /* borrowed */
 };
 
 /* The node of the user system:node:NAME in the group system:nodes. False: the user is not a node. */

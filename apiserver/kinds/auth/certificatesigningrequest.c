@@ -8,15 +8,17 @@
 #include "apiserver/fields/names.h"
 #include "apiserver/fields/user.h"
 #include "apiserver/kinds/auth/auth.h"
+#include "apiserver/kinds/shared/certificate_rules.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/crypto/pki_csr.h"
+#include "common/crypto/pki_pod.h"
 #include "common/encoding/base64.h"
+#include "common/encoding/pem.h"
 #include "common/kube/host_names.h"
 #include "common/mem.h"
 
 #define SECONDS_MIN 600
-#define PEM_BEGIN "-----BEGIN "
 
 static const char *const usages[] = {"any",
                                      "cert sign",
@@ -45,7 +47,7 @@ static const char *const usages[] = {"any",
 static const char *const statuses[] = {"True", "False", "Unknown", NULL};
 
 static void check_request(struct check *c, const struct json *v);
-static void check_signer_name(struct check *c, const struct json *v);
+static void check_signer(struct check *c, const struct json *v);
 static void check_seconds(struct check *c, const struct json *v);
 static void check_usages(struct check *c, const struct json *v);
 static void check_conditions(struct check *c, const struct json *v);
@@ -82,7 +84,7 @@ static const struct field fields_certificate_signing_request_spec[] = {
      .type = FIELD_STRING,
      .proto = 7,
      .flags = FIELD_REQUIRED,
-     .check = check_signer_name,
+     .check = check_signer,
      .doc = "Requested signer: a domain and a path."},
     {.name = "expirationSeconds",
      .type = FIELD_INT32,
@@ -184,25 +186,10 @@ static void check_usages(struct check *c, const struct json *v)
     check_each_once(c, v);
 }
 
-/* "example.com/signer": a domain with a dot, and a path. */
-static void check_signer_name(struct check *c, const struct json *v)
+static void check_signer(struct check *c, const struct json *v)
 {
-    struct err why;
-    struct slice name = json_string(v), path = name, domain = slice_cut(&path, '/');
-    if (name.size == 0)
-        return; /* told as missing */
-    if (path.data == NULL) {
-        check_fail(c, CHECK_INVALID, v,
-                   "must be a fully qualified domain and path of the form 'example.com/signer-name'");
-        return;
-    }
-    if (name_check_subdomain(domain, &why) != 0)
-        check_fail_text(c, CHECK_INVALID, domain, "validating label \"%.*s\": %s", SLICE_ARGS(domain), why.message);
-    else if (slice_find(domain, '.') == domain.size)
-        check_fail_text(c, CHECK_INVALID, domain, "should be a domain with at least two segments separated by dots");
-    if (name_check_subdomain(path, &why) != 0)
-        check_fail_text(c, CHECK_INVALID, path, "validating label \"%.*s\": %s", SLICE_ARGS(path), why.message);
-    if (slice_is(name, "kubernetes.io/legacy-unknown"))
+    check_signer_name(c, v);
+    if (slice_is(json_string(v), "kubernetes.io/legacy-unknown"))
         check_fail(c, CHECK_INVALID, v, "the legacy signerName is not allowed via this API version");
 }
 
@@ -254,37 +241,26 @@ static void check_conditions(struct check *c, const struct json *v)
     seen_release(&seen);
 }
 
-/* Takes the next PEM block off `rest`, with the text up to the following one. Empty: there is none. */
-static struct slice next_block(struct slice *rest)
-{
-    const char *begin = rest->size == 0 ? NULL : memmem(rest->data, rest->size, PEM_BEGIN, strlen(PEM_BEGIN));
-    if (begin == NULL)
-        return SLICE("");
-    struct slice block = slice_from(*rest, (size_t)(begin - rest->data));
-    const char *end = memmem(begin + 1, block.size - 1, PEM_BEGIN, strlen(PEM_BEGIN));
-    *rest = slice_from(block, end == NULL ? block.size : (size_t)(end - begin));
-    return slice_of(begin, block.size - rest->size);
-}
-
 /* Every reader of the request sees this field, so a signer must not put a key there. */
 static void check_blocks(struct check *c, struct slice pem)
 {
     const struct slice shown = SLICE("<certificate data>");
+    SCOPED(pem_block_release) struct pem_block block = {0};
+    struct pki_facts facts;
     const size_t first = c->count;
-    size_t certificates = 0;
-    int64_t until;
-    for (struct slice block = next_block(&pem); block.size > 0; block = next_block(&pem)) {
-        struct slice rest = slice_from(block, strlen(PEM_BEGIN)), type = slice_cut(&rest, '-');
-        const bool is_certificate = slice_is(type, "CERTIFICATE");
-        if (is_certificate && pki_certificate_until(block, &until, NULL) == 0)
-            certificates++;
-        else if (c->count == first && is_certificate)
-            check_fail_text(c, CHECK_INVALID, shown, "x509: malformed certificate");
-        else if (c->count == first)
+    bool has_block = false;
+
+    while (c->count == first && pem_next(&pem, &block)) {
+        has_block = true;
+        if (!slice_is(block.type, PEM_CERTIFICATE))
             check_fail_text(c, CHECK_INVALID, shown, "only CERTIFICATE PEM blocks are allowed, found \"%.*s\"",
-                            (int)MIN(type.size, (size_t)64), type.data);
+                            (int)MIN(block.type.size, (size_t)64), block.type.data);
+        else if (block.has_headers)
+            check_fail_text(c, CHECK_INVALID, shown, "no PEM headers are permitted");
+        else if (!pki_facts_read(buf_slice(&block.bytes), &facts))
+            check_fail_text(c, CHECK_INVALID, shown, "x509: malformed certificate");
     }
-    if (certificates == 0 && c->count == first)
+    if (!has_block)
         check_fail_text(c, CHECK_INVALID, shown, "must contain at least one CERTIFICATE PEM block");
 }
 

@@ -95,6 +95,8 @@ static const char *other_reference(const struct json *spec)
                 return "serviceaccounts (via projected volumes)";
             if (json_get(source.value, "clusterTrustBundle") != NULL)
                 return "clustertrustbundles";
+            if (json_get(source.value, "podCertificate") != NULL)
+                return "podcertificates";
         }
     }
     return json_size(json_get(spec, "resourceClaims")) > 0 ? "resourceclaims" : NULL;

@@ -167,11 +167,23 @@ void check_size_limit(struct check *c, const struct json *v)
         check_fail(c, CHECK_FORBIDDEN, NULL, "SizeLimit field must be a valid resource quantity");
 }
 
+static void check_certificate_paths(struct check *c, const struct json *source, struct names *paths)
+{
+    static const char *const fields[] = {"clusterTrustBundle.path", "podCertificate.credentialBundlePath",
+                                         "podCertificate.keyPath", "podCertificate.certificateChainPath"};
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
+        const struct json *path = json_at(source, fields[i]);
+        if (json_string(path).size > 0 && !names_add(paths, json_string(path)))
+            check_fail(c, CHECK_INVALID, path, "conflicting duplicate paths");
+    }
+}
+
 /* A token's path may repeat another one, as in Kubernetes. */
 void check_projected_paths(struct check *c, const struct json *v)
 {
     struct names paths = {.count = 0};
     for (struct json_iterator s = json_iterate(json_get(v, "sources")); json_next(&s);) {
+        check_certificate_paths(c, s.value, &paths);
         for (struct json_iterator source = json_iterate(s.value); json_next(&source);) {
             for (struct json_iterator i = json_iterate(json_get(source.value, "items")); json_next(&i);) {
                 const struct json *path = json_get(i.value, "path"), *name = json_get(source.value, "name");

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/kinds/shared/certificate_rules.h"
 #include "apiserver/kinds/shared/pod_rules.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
@@ -542,27 +543,39 @@ static const struct field fields_cluster_trust_bundle_projection[] = {
      .doc = "Owner of the file. The feature is disabled."},
     {.name = NULL},
 };
-static const struct type type_cluster_trust_bundle_projection = {
+const struct type type_cluster_trust_bundle_projection = {
     .name = "ClusterTrustBundleProjection",
     .doc = "Trusted certificates as a file.",
     .fields = fields_cluster_trust_bundle_projection,
+    .check = check_trust_bundle_projection,
 };
 
 static const struct field fields_pod_certificate_projection[] = {
-    {.name = "signerName", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Signer of the certificate."},
-    {.name = "keyType", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "Type of the key."},
+    {.name = "signerName",
+     .type = FIELD_STRING,
+     .proto = 1,
+     .flags = FIELD_ZERO | FIELD_JUDGED,
+     .check = check_signer_name,
+     .doc = "Signer of the certificate."},
+    {.name = "keyType",
+     .type = FIELD_STRING,
+     .proto = 2,
+     .flags = FIELD_ZERO | FIELD_JUDGED,
+     .check = check_key_type,
+     .doc = "Type of the key: RSA3072, RSA4096, ECDSAP256, ECDSAP384, ECDSAP521 or ED25519."},
     {.name = "maxExpirationSeconds",
      .type = FIELD_INT32,
      .proto = 3,
      .flags = FIELD_POINTER,
      .doc = "Longest lifetime of the certificate."},
-    {.name = "credentialBundlePath", .type = FIELD_STRING, .proto = 4, .doc = "File for the key and the chain."},
-    {.name = "keyPath", .type = FIELD_STRING, .proto = 5, .doc = "File for the key."},
-    {.name = "certificateChainPath", .type = FIELD_STRING, .proto = 6, .doc = "File for the chain."},
+    {.name = "credentialBundlePath", .type = FIELD_STRING, .proto = 4, .check = check_file_path, .doc = "File for the key and the chain."},
+    {.name = "keyPath", .type = FIELD_STRING, .proto = 5, .check = check_file_path, .doc = "File for the key."},
+    {.name = "certificateChainPath", .type = FIELD_STRING, .proto = 6, .check = check_file_path, .doc = "File for the chain."},
     {.name = "userAnnotations",
      .type = FIELD_STRING,
      .shape = FIELD_MAP,
      .proto = 7,
+     .check = check_signer_annotations,
      .doc = "Annotations for the signer."},
     {.name = "user",
      .type = FIELD_INT64,
@@ -575,7 +588,9 @@ static const struct field fields_pod_certificate_projection[] = {
 static const struct type type_pod_certificate_projection = {
     .name = "PodCertificateProjection",
     .doc = "A key and a certificate that the node requests for a pod.",
-    .fields = fields_pod_certificate_projection};
+    .fields = fields_pod_certificate_projection,
+    .check = check_certificate_projection,
+};
 
 static const struct field fields_volume_projection[] = {
     {.name = "secret", .type = FIELD_OBJECT, .object = &type_secret_projection, .proto = 1, .doc = "Keys of a Secret."},
@@ -598,14 +613,14 @@ static const struct field fields_volume_projection[] = {
      .type = FIELD_OBJECT,
      .object = &type_cluster_trust_bundle_projection,
      .proto = 5,
-     .since = SINCE_DISABLED,
+     .since = 37,
      .doc = "Trusted certificates."},
     {.name = "podCertificate",
      .type = FIELD_OBJECT,
      .object = &type_pod_certificate_projection,
      .proto = 6,
-     .since = SINCE_DISABLED,
-     .doc = "A key and a certificate for the pod. The feature is disabled."},
+     .since = 37,
+     .doc = "A key and a certificate for the pod."},
     {.name = NULL},
 };
 static const struct type type_volume_projection = {.name = "VolumeProjection",

@@ -23,7 +23,7 @@ static const struct admission_plugin plugins[] = {
     {"RuntimeClass", false, admission_runtime_change, admission_runtime_validate},
     {"CertificateApproval", false, NULL, NULL}, /* depends on the user: write/signers.c */
     {"CertificateSigning", false, NULL, NULL},
-    {"ClusterTrustBundleAttest", false, NULL, NULL}, /* there is no such kind in v1 */
+    {"ClusterTrustBundleAttest", false, NULL, NULL},
     {"CertificateSubjectRestriction", false, NULL, admission_certificate},
     {"DefaultIngressClass", false, admission_ingress_class, NULL},
     {"OwnerReferencesPermissionEnforcement", true, NULL, NULL}, /* depends on the user: write/owners.c */

@@ -358,9 +358,25 @@ static void note_files(struct files *all, const struct json *holder, bool projec
     }
 }
 
+static void note_certificate_files(struct files *all, const struct json *projection, struct strict *notes)
+{
+    static const struct {
+        const char *path, *kind;
+    } files[] = {{"clusterTrustBundle.path", "ClusterTrustBundle"},
+                 {"podCertificate.certificateChainPath", "PodCertificate chain"},
+                 {"podCertificate.keyPath", "PodCertificate key"},
+                 {"podCertificate.credentialBundlePath", "PodCertificate credential bundle"}};
+    const struct json *bundle = json_get(projection, "clusterTrustBundle");
+    const struct slice owner = json_string_at(bundle, json_get(bundle, "name") != NULL ? "name" : "signerName");
+    for (size_t i = 0; i < ARRAY_LEN(files); i++)
+        note_file(all, (struct file){.path = json_string_at(projection, files[i].path), .owner = owner}, files[i].kind,
+                  true, notes);
+}
+
 static bool has_source(const struct json *projection)
 {
-    static const char *const served[] = {"configMap", "secret", "downwardAPI", "serviceAccountToken"};
+    static const char *const served[] = {"configMap",          "secret",        "downwardAPI", "serviceAccountToken",
+                                         "clusterTrustBundle", "podCertificate"};
     for (size_t i = 0; i < ARRAY_LEN(served); i++)
         if (json_type(json_get(projection, served[i])) == JSON_OBJECT)
             return true;
@@ -375,6 +391,7 @@ static void note_overlaps(const struct json *volume, struct strict *notes)
     note_files(&all, volume, false, notes);
     for (struct json_iterator i = json_iterate(json_at(volume, "projected.sources")); json_next(&i);) {
         note_files(&all, i.value, true, notes);
+        note_certificate_files(&all, i.value, notes);
         if (!has_source(i.value))
             strict_note(notes,
                         mem_printf("volume \"%.*s\" (Projected) has no sources provided", SLICE_ARGS(all.volume)));

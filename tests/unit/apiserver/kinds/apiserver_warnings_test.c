@@ -219,8 +219,12 @@ static const struct {
      NULL},
     {PODS,
      "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{}},{'name':'b','projected':{'"
-     "sources':[{'clusterTrustBundle':{'name':'n','path':'p'}}]}}]}",
+     "sources':[{}]}}]}",
      "(Projected) has no sources provided"},
+    {PODS,
+     "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'b','projected':{'sources':[{'clusterTrustBundle':"
+     "{'name':'n','path':'p'}},{'podCertificate':{'signerName':'a.b/c','keyType':'ED25519','keyPath':'p/k'}}]}}]}",
+     "(PodCertificate key) with"},
     {PODS,
      "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{}},{'name':'b','ephemeral':{'"
      "volumeClaimTemplate':{'spec':{'accessModes':['ReadWriteOnce'],'resources':{'requests':{'storage':'1Gi'}},'"
