@@ -5,7 +5,8 @@
 #include "controllers/framework/controller.h"
 
 extern const struct controller controller_bootstrap_signer, controller_clusterrole_aggregation,
-    controller_csr_approving, controller_csr_cleaner, controller_csr_signing, controller_root_ca,
-    controller_service_account, controller_service_account_token, controller_token_cleaner;
+    controller_csr_approving, controller_csr_cleaner, controller_csr_signing, controller_pod_certificate_cleaner,
+    controller_root_ca, controller_service_account, controller_service_account_token, controller_serving_bundle,
+    controller_token_cleaner;
 
 #endif

@@ -62,6 +62,8 @@ static bool is_of_the_copy(struct comparison *c, const struct json *o)
 {
     if (IS_ONE_OF(builtin_kind(o), "Service", "Endpoints", "EndpointSlice"))
         return slice_is(name_of(c, o), "default/kubernetes");
+    if (slice_is(builtin_kind(o), "ClusterTrustBundle"))
+        return slice_is(json_string_at(o, "spec.signerName"), "kubernetes.io/kube-apiserver-serving");
     return slice_is(builtin_kind(o), "ConfigMap") &&
            IS_ONE_OF(json_string_at(o, "metadata.name"), "kube-root-ca.crt", "extension-apiserver-authentication");
 }
@@ -92,7 +94,7 @@ static bool expires(const struct comparison *c, const struct json *o)
         return slice_is(json_string_at(o, "type"), "bootstrap.kubernetes.io/token");
     if (IS_ONE_OF(kind, "ReplicaSet", "ControllerRevision", "EndpointSlice")) /* history, and derived data */
         return owner != NULL && json_int_at(o, "spec.replicas", 0) == 0;
-    return IS_ONE_OF(kind, "CertificateSigningRequest", "IPAddress");
+    return IS_ONE_OF(kind, "CertificateSigningRequest", "IPAddress", "PodCertificateRequest");
 }
 
 static bool is_routine_deletion(const struct comparison *c, const struct json *o)

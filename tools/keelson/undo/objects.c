@@ -51,6 +51,11 @@ static bool is_managed_slice(const struct json *slice)
                     json_string(json_get(json_at(slice, "metadata.labels"), "endpointslice.kubernetes.io/managed-by")));
 }
 
+static bool is_serving_bundle(const struct json *bundle)
+{
+    return slice_is(json_string_at(bundle, "spec.signerName"), "kubernetes.io/kube-apiserver-serving");
+}
+
 static bool has_a_controller(const struct json *pod) { return controller_of(pod) != NULL; }
 static bool is_ephemeral(const struct json *claim) { return !claim_is_condemned(claim); }
 
@@ -74,6 +79,8 @@ static const struct role_row {
     {"configmaps", ROLE_REBUILT, NULL, is_generated},
     {"serviceaccounts", ROLE_REBUILT, NULL, is_plain_default},
     {"certificatesigningrequests.certificates.k8s.io", ROLE_REBUILT, NULL, NULL},
+    {"clustertrustbundles.certificates.k8s.io", ROLE_REBUILT, NULL, is_serving_bundle},
+    {"podcertificaterequests.certificates.k8s.io", ROLE_REBUILT, NULL, NULL},
     {"csinodes.storage.k8s.io", ROLE_REBUILT, NULL, NULL},
     {"ipaddresses.networking.k8s.io", ROLE_REBUILT, NULL, NULL},
     {"leases.coordination.k8s.io", ROLE_REBUILT, NULL, NULL},
