@@ -13,7 +13,7 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/process/tls_watch.h"
-#include "common/uv/uv_env.h"
+#include "common/uv/uv_workers.h"
 #include "common/uv/uv_notify.h"
 #include "common/uv/uv_power.h"
 #include "common/uv/uv_seed.h"
@@ -120,6 +120,7 @@ static int open_all(struct process *p, struct options *o, struct err *reterr)
     version_log(uv_env_env(p->uv)->log);
     uv_env_add_http(p->uv);
     uv_env_add_proc(p->uv);
+    uv_env_add_idle_workers(p->uv);
     if (unprotected.code != 0)
         log_info(uv_env_env(p->uv)->log, "running without protection from the OOM killer", "why=\"%s\"", unprotected.message);
     kube_flags_warn(&o->given, uv_env_env(p->uv)->log);

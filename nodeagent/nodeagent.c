@@ -228,6 +228,8 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
     a->worker_options.seccomp_default = o->seccomp_default;
     a->objects.client = a->client;
     a->worker_options.objects = &a->objects;
+    pod_keys_init(&a->keys, a->env);
+    a->worker_options.keys = &a->keys;
     a->worker_options.network_problem = network_problem;
     static const uint32_t bounds_ms[] = {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 30000, 60000, 120000, 300000};
     a->worker_options.action_seconds = metrics_histogram_of(a->metrics, "kubelet_pod_worker_duration_seconds{operation_type=\"sync\"}",
@@ -304,6 +306,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
 static void agent_free(struct nodeagent *a)
 {
     MAP_RELEASE_WITH(&a->workers, pod_worker_free);
+    pod_keys_release(&a->keys);
     map_release(&a->retired);
     MAP_RELEASE_WITH(&a->services, mem_free);
     netproxy_monitor_free(a->netproxy);

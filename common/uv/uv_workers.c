@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "common/mem.h"
-#include "common/uv/uv_env.h"
+#include "common/uv/uv_workers.h"
 
 #include <stdio.h>
 #include <sys/resource.h>
@@ -54,4 +54,9 @@ void uv_env_add_workers(struct uv_env *uv, size_t threads)
     (void)snprintf(size, sizeof size, "%zu", threads + LOOKUP_THREADS);
     (void)uv_os_setenv("UV_THREADPOOL_SIZE", size); /* libuv's only way to set it; the default is 4 */
     uv_env_env(uv)->workers = (struct workers){submit, uv_env_loop(uv), threads};
+}
+
+void uv_env_add_idle_workers(struct uv_env *uv)
+{
+    uv_env_env(uv)->workers = (struct workers){.submit = submit, .impl = uv_env_loop(uv)};
 }

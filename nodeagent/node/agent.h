@@ -15,6 +15,7 @@
 #include "nodeagent/image/image.h"
 #include "nodeagent/node/agent_options.h"
 #include "nodeagent/node/pod_admission.h"
+#include "nodeagent/worker/pod_keys.h"
 #include "nodeagent/worker/pod_worker.h"
 #include "nodeagent/node/report.h"
 #include "nodeagent/cri/cri.h"
@@ -66,6 +67,7 @@ struct nodeagent {
     struct map workers; /* uid → struct pod_worker; admission limits them */
     struct map retired; /* the UIDs of finished pods that have logs here, but no worker; there may be thousands */
     struct shared_objects objects;
+    struct pod_keys keys;
     struct map services; /* see pod_data.h; of namespaces that have pods here */
     struct metrics *metrics;  /* those that have no other owner */
     struct server_auth *auth; /* of its port; NULL until the first request */

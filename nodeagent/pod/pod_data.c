@@ -47,6 +47,14 @@ static bool add_container(struct pod_data *d, const struct pod_container *c)
     return fits;
 }
 
+static enum pod_ref_kind bundles_kind(const struct pod_source *s) { return *s->object != '\0' ? POD_REF_NAMED_BUNDLE : POD_REF_SIGNER_BUNDLES; }
+
+static const char *bundles_name(const struct pod_source *s)
+{
+    const char *signer = json_string_at(s->spec, "signerName").data;
+    return *s->object != '\0' || signer == NULL ? s->object : signer;
+}
+
 static bool add_volume(struct pod_data *d, const struct pod_volume *v)
 {
     bool fits = true;
@@ -54,7 +62,9 @@ static bool add_volume(struct pod_data *d, const struct pod_volume *v)
         const struct pod_source *s = &v->sources[i];
         if (s->kind == POD_SOURCE_TOKEN)
             fits &= add(d, POD_REF_TOKEN, s->audience == NULL ? "" : s->audience, s->expiration_s);
-        else if (s->kind != POD_SOURCE_DOWNWARD)
+        else if (s->kind == POD_SOURCE_TRUST_BUNDLE)
+            fits &= add(d, bundles_kind(s), bundles_name(s), 0);
+        else if (s->kind == POD_SOURCE_SECRET || s->kind == POD_SOURCE_CONFIG_MAP)
             fits &= add(d, s->kind == POD_SOURCE_SECRET ? POD_REF_SECRET : POD_REF_CONFIG_MAP, s->object, 0);
     }
     if (v->kind == POD_VOLUME_CLAIM)
@@ -62,10 +72,10 @@ static bool add_volume(struct pod_data *d, const struct pod_volume *v)
     return fits;
 }
 
-bool pod_volume_has_token(const struct pod_volume *v)
+bool pod_volume_expires(const struct pod_volume *v)
 {
     for (size_t i = 0; i < v->source_count; i++)
-        if (v->sources[i].kind == POD_SOURCE_TOKEN)
+        if (v->sources[i].kind == POD_SOURCE_TOKEN || v->sources[i].kind == POD_SOURCE_CERTIFICATE)
             return true;
     return false;
 }
@@ -79,7 +89,7 @@ int pod_data_new(const struct pod *p, struct pod_data **ret, struct err *reterr)
     if (p->runtime_class != NULL)
         fits &= add(d, POD_REF_RUNTIME_CLASS, p->runtime_class, 0);
     for (size_t i = 0; i < p->volume_count; i++)
-        fits &= !pod_volume_has_token(&p->volumes[i]) || add_volume(d, &p->volumes[i]);
+        fits &= !pod_volume_expires(&p->volumes[i]) || add_volume(d, &p->volumes[i]);
     for (size_t i = 0; i < p->pull_secret_count && fits; i++)
         fits &= add(d, POD_REF_SECRET, p->pull_secrets[i], 0);
     for (size_t i = 0; i < p->container_count; i++)
@@ -88,7 +98,7 @@ int pod_data_new(const struct pod *p, struct pod_data **ret, struct err *reterr)
         fits &= add_volume(d, &p->volumes[i]) && (p->volumes[i].kind != POD_VOLUME_CLAIM || add(d, POD_REF_NODE, p->node_name, 0));
     if (!fits) {
         pod_data_free(d);
-        return err_set(reterr, ERR_TOO_LARGE, "the pod refers to more than %d ConfigMaps, Secrets, tokens and PVCs", POD_REFS_MAX);
+        return err_set(reterr, ERR_TOO_LARGE, "the pod refers to more than %d ConfigMaps, Secrets, tokens, trust bundles and PVCs", POD_REFS_MAX);
     }
     *ret = d;
     return 0;
@@ -212,6 +222,8 @@ static const struct {
     [POD_REF_NODE] = {"node", "nodes", true, true},
     [POD_REF_RUNTIME_CLASS] = {"runtimeclass.node.k8s.io", "runtimeclasses", true, true},
     [POD_REF_ACCOUNT] = {"serviceaccount", "serviceaccounts", true, false},
+    [POD_REF_NAMED_BUNDLE] = {"clustertrustbundle", "clustertrustbundles", false, true},
+    [POD_REF_SIGNER_BUNDLES] = {"clustertrustbundles of signer", "clustertrustbundles", false, true},
 };
 
 static int check(const struct pod_ref *r, enum pod_ref_kind kind, const char *name, struct err *reterr)
@@ -239,6 +251,16 @@ int pod_data_token(const struct pod_data *d, const struct pod_source *s, struct 
     return check(r, POD_REF_TOKEN, audience, reterr);
 }
 
+int pod_data_bundles(const struct pod_data *d, const struct pod_source *s, const struct json **ret, size_t *ret_bytes, struct err *reterr)
+{
+    const struct pod_ref *r = find(d, bundles_kind(s), bundles_name(s), 0);
+    if (r != NULL && r->tree != NULL) {
+        *ret = json_get(r->tree, "items");
+        *ret_bytes = r->bytes;
+    }
+    return check(r, bundles_kind(s), bundles_name(s), reterr);
+}
+
 const char *pod_data_handler(const struct pod_data *d, const struct pod *p)
 {
     const struct pod_ref *r = p->runtime_class == NULL ? NULL : pod_data_find(d, POD_REF_RUNTIME_CLASS, p->runtime_class);
@@ -249,6 +271,10 @@ const char *pod_data_handler(const struct pod_data *d, const struct pod *p)
 /* --- fetching --- */
 
 static bool has_keys(const struct pod_ref *r) { return r->kind == POD_REF_CONFIG_MAP || r->kind == POD_REF_SECRET; }
+
+static bool is_bundles(const struct pod_ref *r) { return r->kind == POD_REF_NAMED_BUNDLE || r->kind == POD_REF_SIGNER_BUNDLES; }
+
+static bool is_charged(const struct pod_ref *r) { return has_keys(r) || is_bundles(r); }
 
 static bool is_service(const struct pod_ref *r) { return r->kind == POD_REF_SERVICES || r->kind == POD_REF_MASTER; }
 
@@ -285,7 +311,7 @@ static bool take_copy(struct pod_fetch *f, struct pod_ref *r, uint64_t ticket)
 
     r->tree = r->copy->tree;
     r->status = 0;
-    if (has_keys(r))
+    if (is_charged(r))
         r->bytes = r->copy->bytes + KEY_BYTES * (json_size(json_get(r->tree, "data")) + json_size(json_get(r->tree, "binaryData")));
     if (is_service(r))
         services_remember(f, r);
@@ -367,7 +393,7 @@ static int parse_keys(struct json_doc *d, struct slice text, struct json **ret, 
 /* False: the object does not fit, and is dropped. */
 static bool charge(struct pod_fetch *f, struct pod_ref *r)
 {
-    if (!has_keys(r) || work_budget_spend(&f->budget, 0, r->bytes))
+    if (!is_charged(r) || work_budget_spend(&f->budget, 0, r->bytes))
         return true;
     ref_release(r);
     *r = (struct pod_ref){.kind = r->kind, .name = r->name};
@@ -439,11 +465,19 @@ static void print_path(const struct pod *p, const struct pod_ref *r, struct buf 
         kube_path_append(path, "/%s", r->name);
 }
 
+static void print_bundles_path(const struct pod_ref *r, struct buf *path)
+{
+    kube_path_append(path, "/apis/certificates.k8s.io/v1/%s?fieldSelector=%s=%s", kinds[r->kind].resource,
+                     r->kind == POD_REF_NAMED_BUNDLE ? "metadata.name" : "spec.signerName", r->name);
+}
+
 static void hold(struct pod_fetch *f, struct pod_ref *r)
 {
     struct buf path = {0}, body = {0};
     if (r->kind == POD_REF_TOKEN)
         print_token_request(f->pod, r->name, r->expiration_s, &path, &body);
+    else if (is_bundles(r))
+        print_bundles_path(r, &path);
     else
         print_path(f->pod, r, &path);
 
@@ -470,7 +504,7 @@ static void request_all(struct pod_fetch *f)
         }
 
         hold(f, r);
-        if (!has_keys(r) || ++downloads <= EARLY_DOWNLOADS_MAX)
+        if (!is_charged(r) || ++downloads <= EARLY_DOWNLOADS_MAX)
             shared_object_fetch(r->source, f->ticket);
         else
             shared_object_check(r->source, f->ticket);
@@ -505,7 +539,7 @@ static bool resolve(struct pod_fetch *f, struct pod_ref *r)
         shared_object_fetch(r->source, f->ticket);
         shared_object_await(r->source, &f->waiter);
         return false;
-    } else if (!has_keys(r) && !f->canceled) {
+    } else if (!is_charged(r) && !f->canceled) {
         shared_object_fetch(r->source, f->ticket); /* the volume of a late claim, for the next fetch */
     }
 

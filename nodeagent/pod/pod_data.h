@@ -7,6 +7,7 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "common/kube/client/client.h"
+#include "nodeagent/pod/pod_certificates.h"
 #include "nodeagent/pod/pod_spec.h"
 #include "nodeagent/pod/shared_objects.h"
 #include "common/work_budget.h"
@@ -30,6 +31,9 @@ enum pod_ref_kind {
     POD_REF_NODE,   /* its own: a volume may be for some nodes only */
     POD_REF_RUNTIME_CLASS,
     POD_REF_ACCOUNT, /* its ServiceAccount, for image credential providers */
+    /* Lists of ClusterTrustBundles. An empty one means that there is none; 404 means that the kind is not served. */
+    POD_REF_NAMED_BUNDLE,
+    POD_REF_SIGNER_BUNDLES,
 };
 
 struct pod_ref {
@@ -42,7 +46,7 @@ struct pod_ref {
     struct object_copy *copy;     /* owns the tree, unless `doc` does */
     struct json_doc *doc;
     struct json *tree;    /* NULL when it could not be had */
-    size_t bytes;         /* of a ConfigMap or Secret, in the budget */
+    size_t bytes;         /* of a ConfigMap, a Secret or bundles, in the budget */
     uint64_t renew_at_ms; /* of a token: monotonic */
 };
 
@@ -50,6 +54,7 @@ struct pod_data {
     struct pod_ref *refs;
     size_t count, capacity;
     uint64_t first_ticket; /* of the pod's first fetch: it never uses an older copy */
+    struct pod_certificates *certificates; /* the worker's; NULL: none */
     struct arena arena;
 };
 
@@ -64,8 +69,8 @@ void pod_data_drop_services(struct pod_data *d); /* NULL is fine */
 struct pod_ref *pod_data_find(const struct pod_data *d, enum pod_ref_kind kind, const char *name);
 
 struct work_budget pod_data_budget(const struct pod_data *d); /* what its objects leave; NULL has none */
-/* Such volumes draw from the budget first, so that no other volume can make a token expire. */
-bool pod_volume_has_token(const struct pod_volume *v);
+/* It has a token or a certificate. Such volumes draw from the budget first, so that no other volume can make those expire. */
+bool pod_volume_expires(const struct pod_volume *v);
 
 /* The bytes under a key of a fetched ConfigMap (also binaryData) or Secret, in `arena` or in its tree; false when there are none. */
 bool pod_data_value(const struct pod_ref *r, struct slice key, struct arena *arena, struct slice *ret);
@@ -75,6 +80,8 @@ bool pod_data_decode(const struct pod_ref *r, const struct json *member, struct 
 int pod_data_check(const struct pod_data *d, enum pod_ref_kind kind, const char *name, struct err *reterr);
 /* The token with the audience and lifetime of `s`. The two functions that take a kind do not find tokens. */
 int pod_data_token(const struct pod_data *d, const struct pod_source *s, struct slice *ret, struct err *reterr);
+/* The ClusterTrustBundles with the name or the signer of `s`, and their size in the budget. */
+int pod_data_bundles(const struct pod_data *d, const struct pod_source *s, const struct json **ret, size_t *ret_bytes, struct err *reterr);
 /* The handler of the pod's RuntimeClass, which pod_data_check has accepted; "": the default one. */
 const char *pod_data_handler(const struct pod_data *d, const struct pod *p);
 

@@ -474,15 +474,20 @@ static int parse_container(struct pod *p, const struct json *container, bool ini
 /* Adds what one source (of a projected volume, or a volume that is one) says; false when it is of another kind. */
 static bool parse_source(struct pod *p, struct pod_volume *v, const struct json *from)
 {
-    const struct json *map = json_get(from, "configMap"), *secret = json_get(from, "secret");
-    const struct json *downward = json_get(from, "downwardAPI"), *token = json_get(from, "serviceAccountToken");
-    const struct json *object = map != NULL ? map : secret != NULL ? secret : downward != NULL ? downward : token;
-    if (object == NULL)
+    static const char *const members[] = {
+        [POD_SOURCE_CONFIG_MAP] = "configMap",            [POD_SOURCE_SECRET] = "secret",
+        [POD_SOURCE_DOWNWARD] = "downwardAPI",            [POD_SOURCE_TOKEN] = "serviceAccountToken",
+        [POD_SOURCE_TRUST_BUNDLE] = "clusterTrustBundle", [POD_SOURCE_CERTIFICATE] = "podCertificate"};
+    size_t kind = 0;
+    while (kind < ARRAY_LEN(members) && json_get(from, members[kind]) == NULL)
+        kind++;
+    if (kind == ARRAY_LEN(members))
         return false;
+
+    const struct json *object = json_get(from, members[kind]);
     struct pod_source *s = &v->sources[v->source_count++];
-    s->kind = map != NULL ? POD_SOURCE_CONFIG_MAP : secret != NULL ? POD_SOURCE_SECRET
-              : downward != NULL                                   ? POD_SOURCE_DOWNWARD
-                                                                   : POD_SOURCE_TOKEN;
+    s->kind = (enum pod_source_kind)kind;
+    s->spec = object;
     s->object = text_or(p, json_get(object, "name"), text_or(p, json_get(object, "secretName"), ""));
     s->optional = json_bool(json_get(object, "optional"), false);
     s->items = json_get(object, "items");

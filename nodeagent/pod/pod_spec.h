@@ -70,12 +70,20 @@ struct pod_env_all { /* one of envFrom */
     bool secret, optional;
 };
 
-enum pod_source_kind { POD_SOURCE_CONFIG_MAP, POD_SOURCE_SECRET, POD_SOURCE_DOWNWARD, POD_SOURCE_TOKEN };
+enum pod_source_kind {
+    POD_SOURCE_CONFIG_MAP,
+    POD_SOURCE_SECRET,
+    POD_SOURCE_DOWNWARD,
+    POD_SOURCE_TOKEN,
+    POD_SOURCE_TRUST_BUNDLE,
+    POD_SOURCE_CERTIFICATE,
+};
 
 /* Where files of a volume come from. */
 struct pod_source {
     enum pod_source_kind kind;
-    const char *object;        /* name of the ConfigMap or Secret */
+    const struct json *spec;   /* as the API has it */
+    const char *object;        /* name of the ConfigMap, Secret or ClusterTrustBundle; "": it has none */
     bool optional;
     const struct json *items;  /* as the API has them; NULL: every key */
     const char *path, *audience; /* of a token; audience NULL: the API's */

@@ -7,6 +7,7 @@
 #include "common/buf.h"
 #include "common/map.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/volume/trust_anchors.h"
 
 #define PAGE_BYTES 4096  /* a tmpfs stores whole pages */
 #define INODE_BYTES 1024 /* of each part of a path */
@@ -158,20 +159,62 @@ static int64_t common_user(const struct pod *p)
     return p->containers[0].run_as_user;
 }
 
-/* Where the pod names the user or group that reads the token, no other can. */
+/* Where the pod names the user or group that reads the file, no other can. */
+static int put_private(struct volume_files *v, const struct pod *p, const struct pod_volume *volume, const char *path, struct slice content,
+                       struct err *reterr)
+{
+    const int64_t uid = common_user(p);
+    const int rv = put(v, path, arena_slice(&v->arena, content), uid >= 0 || v->gid >= 0 ? 0600 : volume->default_mode, reterr);
+    if (rv == 0)
+        ((struct volume_file *)map_get(&v->by_path, slice_str(path_clean(v, path))))->uid = MAX(uid, 0);
+    return rv;
+}
+
 static int put_token(struct volume_files *v, const struct pod *p, const struct pod_volume *volume, const struct pod_source *s,
                      const struct pod_data *data, struct err *reterr)
 {
     struct slice token;
-    int rv = pod_data_token(data, s, &token, reterr);
+    const int rv = pod_data_token(data, s, &token, reterr);
     if (rv < 0)
         return err_wrap(reterr, rv, "failed to fetch token");
     if (token.size == 0)
         return err_set(reterr, ERR_INVALID, "failed to fetch token: the response contains no token");
-    const int64_t uid = common_user(p);
-    rv = put(v, s->path, arena_slice(&v->arena, token), uid >= 0 || v->gid >= 0 ? 0600 : volume->default_mode, reterr);
+    return put_private(v, p, volume, s->path, token, reterr);
+}
+
+static int put_trust_anchors(struct volume_files *v, const struct pod *p, const struct pod_volume *volume, const struct pod_source *s,
+                             const struct pod_data *data, struct err *reterr)
+{
+    SCOPED(buf_release) struct buf text = {0};
+    const struct json *bundles = NULL;
+    size_t bytes = 0;
+
+    int rv = pod_data_bundles(data, s, &bundles, &bytes, reterr);
     if (rv == 0)
-        ((struct volume_file *)map_get(&v->by_path, slice_str(path_clean(v, s->path))))->uid = MAX(uid, 0);
+        rv = spend(v, bytes * CONVERT_WORK, 0, reterr);
+    if (rv == 0)
+        rv = trust_anchors_print(s->spec, bundles, p->uid, &text, reterr);
+    return rv < 0 ? rv : put_private(v, p, volume, s->path, buf_slice(&text), reterr);
+}
+
+static int put_certificate(struct volume_files *v, const struct pod *p, const struct pod_volume *volume, size_t index,
+                           const struct pod_data *data, struct err *reterr)
+{
+    const struct pod_credential *c;
+    int rv = pod_certificates_get(data == NULL ? NULL : data->certificates, volume->name, index, &c, reterr);
+    if (rv < 0)
+        return rv;
+
+    SCOPED_TEXT char *both = mem_printf("%.*s%.*s", SLICE_ARGS(buf_slice(&c->key)), SLICE_ARGS(buf_slice(&c->chain)));
+    const struct {
+        const char *field;
+        struct slice content;
+    } files[] = {{"credentialBundlePath", slice_str(both)}, {"keyPath", buf_slice(&c->key)}, {"certificateChainPath", buf_slice(&c->chain)}};
+    for (size_t i = 0; i < ARRAY_LEN(files) && rv == 0; i++) {
+        const struct slice path = json_string_at(volume->sources[index].spec, files[i].field);
+        if (path.size > 0)
+            rv = put_private(v, p, volume, path.data, files[i].content, reterr);
+    }
     return rv;
 }
 
@@ -205,6 +248,10 @@ int volume_files_build(struct volume_files *v, const struct pod *p, const struct
             rv = put_downward(v, p, volume, s, facts, reterr);
         else if (s->kind == POD_SOURCE_TOKEN)
             rv = put_token(v, p, volume, s, data, reterr);
+        else if (s->kind == POD_SOURCE_TRUST_BUNDLE)
+            rv = put_trust_anchors(v, p, volume, s, data, reterr);
+        else if (s->kind == POD_SOURCE_CERTIFICATE)
+            rv = put_certificate(v, p, volume, i, data, reterr);
         else
             rv = put_object(v, volume, s, data, reterr);
     }

@@ -347,13 +347,13 @@ int volumes_prepare(const struct volumes *v, struct err *reterr)
     return prepare_all(&limited, reterr);
 }
 
-/* Mounts the volumes with a token, or those without. Their errors are added to `all`. */
-static void mount_some(const struct volumes *v, bool with_token, struct err *all)
+/* Mounts the volumes that expire, or the others. Their errors are added to `all`. */
+static void mount_some(const struct volumes *v, bool expiring, struct err *all)
 {
     for (size_t i = 0; i < v->pod->volume_count; i++) {
         const struct pod_volume *volume = &v->pod->volumes[i];
         struct err err;
-        if (types[volume->kind].mount == NULL || !volumes_is_used(volume) || pod_volume_has_token(volume) != with_token)
+        if (types[volume->kind].mount == NULL || !volumes_is_used(volume) || pod_volume_expires(volume) != expiring)
             continue;
         const uint64_t began_ns = clock_monotonic_ns(v->clock);
         const int rv = types[volume->kind].mount(v, volume, &err);
@@ -376,6 +376,8 @@ int volumes_mount(const struct volumes *v, struct err *reterr)
     for (size_t i = 0; i < v->pod->volume_count; i++)
         if (v->pod->volumes[i].kind == POD_VOLUME_FILES)
             (void)work_budget_spend(&budget, 0, volume_files_held(files_directory(v, &v->pod->volumes[i])));
+    if (v->fetched != NULL && v->fetched->certificates != NULL)
+        pod_certificates_keep(v->fetched->certificates, v->memory);
     mount_some(&limited, true, &all);
     mount_some(&limited, false, &all);
     return all.code == 0 ? 0 : err_set(reterr, all.code, "%s", all.message);

@@ -48,6 +48,7 @@ static bool handlers_idle(const struct pod_worker *w)
 static void handlers_stop(struct pod_worker *w)
 {
     probes_stop(w->probes);
+    worker_certificates_cancel(w);
     worker_hooks_cancel(w);
     worker_policies_cancel(w);
 }
@@ -227,6 +228,7 @@ void worker_step(struct pod_worker *w)
     loop_timer_stop(&w->o->env->loop, &w->timer);
     pod_observe_rules(w->pod, &w->observed);
     uint64_t expires_ms = worker_check_deadline(w);
+    worker_certificates_follow(w);
     worker_images_follow(w);
     worker_policies_follow(w);
     expires_ms = MIN(expires_ms, worker_resize_follow(w, is_new_spec));
@@ -559,6 +561,7 @@ void pod_worker_free(struct pod_worker *w)
     loop_timer_stop(&w->o->env->loop, &w->volumes.refresh_timer);
     loop_undefer(&w->o->env->loop, &w->deferred);
     worker_policies_cancel(w);
+    worker_certificates_release(w);
     worker_found_release(w);
     probes_free(w->probes);
     mem_free(w->hooks.list);

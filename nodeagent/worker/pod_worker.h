@@ -14,6 +14,7 @@
 
 struct credential_providers;
 struct object;
+struct pod_keys;
 struct pod_worker;
 
 struct pod_worker_options {
@@ -26,6 +27,7 @@ struct pod_worker_options {
     bool seccomp_default; /* containers without a profile get RuntimeDefault */
     const struct credential_providers *providers; /* NULL: none */
     struct shared_objects *objects;
+    struct pod_keys *keys;
     struct map *services; /* see pod_data.h */
     struct metric *action_seconds; /* of each runtime action of a pod; may be NULL */
     struct metric *start_seconds;  /* from the arrival of a new pod until it runs; may be NULL */

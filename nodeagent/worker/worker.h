@@ -5,6 +5,7 @@
 
 #include "common/base.h"
 #include "nodeagent/worker/pod_worker.h"
+#include "nodeagent/worker/worker_certificates.h"
 #include "nodeagent/worker/worker_cleanup.h"
 #include "nodeagent/worker/worker_containers.h"
 #include "nodeagent/worker/worker_data.h"
@@ -39,6 +40,7 @@ struct pod_worker {
     uint64_t called_ms;
     struct kube_call confirm;
 
+    struct worker_certificates certificates;
     struct worker_cleanup cleanup;
     struct worker_data data;
     struct devices_call devices;

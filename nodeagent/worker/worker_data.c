@@ -81,6 +81,7 @@ void worker_data_fetch(struct pod_worker *w)
         worker_wake(w);
         return;
     }
+    wanted->certificates = &w->certificates.all;
     const bool fetches_early =
         map_get(w->o->services, slice_str(w->pod->namespace)) == NULL && (!w->pod->is_static || w->pod->service_links);
     if (w->action.kind != POD_FETCH && !fetches_early)
