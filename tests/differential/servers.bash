@@ -5,7 +5,7 @@ die() {
     echo "differential: $*"
     exit 1
 }
-peer=$(tests/support/kube_apiserver.sh "${KUBERNETES:-}") || {
+peer=$(tests/support/kube_apiserver.sh "${KUBERNETES:-1.37.3}") || {
     echo "$peer"
     exit 1
 }
@@ -21,11 +21,6 @@ server() { # name, command…
     "${@:2}" >"$work/$1.log" 2>&1 &
     servers+=($!)
 }
-
-# Features that kube-apiserver 1.34 has, and that later releases enable by default.
-later_gates=$(printf '%s=true,' ClearingNominatedNodeNameAfterBinding ContainerRestartRules DeploymentReplicaSetTerminatingReplicas DRAConsumableCapacity DRADeviceBindingConditions \
-    DRADeviceTaints DRAExtendedResource DRAPartitionableDevices EnvFiles HostnameOverride HPAConfigurableTolerance ImageVolume \
-    MutableCSINodeAllocatableCount PodTopologyLabelsAdmission RelaxedServiceNameValidation ResourceHealthStatus StrictIPCIDRValidation)
 
 port=${PORT:-$((21000 + RANDOM % 900 * 10))}
 at() { echo "127.0.0.1:$((port + $1))"; }
@@ -52,8 +47,7 @@ start_servers() { # further flags of kube-apiserver…
     openssl ecparam -name prime256v1 -genkey -noout -out "$work/accounts.key" && openssl ec -in "$work/accounts.key" -pubout -out "$work/accounts.pub" 2>/dev/null ||
         die "openssl"
 
-    # That etcd's Go ignores GOMEMLIMIT, so it would never collect garbage with GOGC=off.
-    GOGC=100 server etcd "$peer/etcd" --data-dir "$work/etcd" --listen-client-urls "http://$(at 0)" --advertise-client-urls "http://$(at 0)" \
+    server etcd "$peer/etcd" --data-dir "$work/etcd" --listen-client-urls "http://$(at 0)" --advertise-client-urls "http://$(at 0)" \
         --listen-peer-urls "http://$(at 1)" --initial-advertise-peer-urls "http://$(at 1)" --initial-cluster "default=http://$(at 1)" --unsafe-no-fsync
     server raftstore "$bin/raftstore" --data "$work/raftstore" --member-id 00000000000000a1 --cluster-id 0123456789abcdef0123456789abcdef \
         --members "00000000000000a1=$(at 3)" --clients "00000000000000a1=$(at 4)" --listen-peer "$(at 3)" --listen-client "$(at 4)"
@@ -62,7 +56,7 @@ start_servers() { # further flags of kube-apiserver…
         --cert-dir "$work/certificates" --token-auth-file "$work/tokens" --authorization-mode Node,RBAC --allow-privileged \
         --service-account-issuer https://kubernetes.default.svc.cluster.local --service-account-key-file "$work/accounts.pub" \
         --service-account-signing-key-file "$work/accounts.key" --service-cluster-ip-range 10.96.0.0/16 --endpoint-reconciler-type none \
-        --max-requests-inflight 0 --max-mutating-requests-inflight 0 --enable-priority-and-fairness=false --feature-gates "$later_gates" "$@"
+        --max-requests-inflight 0 --max-mutating-requests-inflight 0 --enable-priority-and-fairness=false "$@"
     start_apiserver 127.0.0.1
 
     REAL=https://$(at 2) OURS=http${keelson_tls:+s}://$(at 5)
