@@ -89,7 +89,7 @@ static const struct rule rules[] = {
     {.user = "system:kube-scheduler", .api_groups = "", .resources = "pods/finalizers", .verbs = "update"},
     {.user = "system:kube-scheduler",
      .api_groups = "resource.k8s.io",
-     .resources = "deviceclasses,resourceslices,resourceclaims",
+     .resources = "deviceclasses,devicetaintrules,resourceslices,resourceclaims",
      .verbs = READ},
     {.user = "system:kube-scheduler",
      .api_groups = "resource.k8s.io",

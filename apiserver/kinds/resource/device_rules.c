@@ -25,6 +25,11 @@ void check_device_driver(struct check *c, const struct json *v) { check_driver_n
 void check_pool_name(struct check *c, const struct json *v)
 {
     struct err why;
+    if (json_string(v).size == 0) {
+        check_fail_at(c, "", CHECK_REQUIRED, NULL, "%s", "");
+        return;
+    }
+
     if (json_string(v).size > NAME_SUBDOMAIN_MAX)
         check_fail(c, CHECK_TOO_LONG, NULL, "may not be more than %d bytes", NAME_SUBDOMAIN_MAX);
     for (struct slice rest = json_string(v); rest.data != NULL;) {

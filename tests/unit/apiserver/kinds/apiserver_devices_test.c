@@ -68,6 +68,34 @@ static void claim_status(void **state)
     expect(*state, "PATCH " CLAIMS "/a/status", "{'status':{'allocation':null}}", 200, "'status':{}");
 }
 
+static void taint_rules(void **state)
+{
+#define RULES DRA "/devicetaintrules"
+#define TAINT "'taint':{'key':'k','effect':'None'}"
+#define THEN "'timeAdded':'2001-01-01T00:00:00Z'"
+    static const struct rule_row rows[] = {
+        {TAINT ",'deviceSelector':{'driver':'a_b'}", "Invalid", "spec.deviceSelector.driver", "RFC 1123 subdomain"},
+        {TAINT ",'deviceSelector':{'pool':''}", "Required", "spec.deviceSelector.pool", ""},
+        {TAINT ",'deviceSelector':{'device':'A'}", "Invalid", "spec.deviceSelector.device", "RFC 1123 label"},
+        {"'taint':{'key':'k'}", "Required", "spec.taint.effect", ""},
+        {TAINT ",'deviceSelector':{}", NULL, NULL, NULL},
+    };
+    RUN("POST " RULES, "{'metadata':{'name':'c'},'spec':{@}}", rows);
+
+    expect(*state, "POST " RULES, "{'metadata':{'name':'now'},'spec':{" TAINT "}}", 201, "'timeAdded':'");
+    expect(*state, "PUT " RULES "/now", "{'metadata':{'name':'now'},'spec':{" TAINT "}}", 422,
+           "must be specified for an update");
+    expect(*state, "PATCH " RULES "/now/status", "{'status':{'conditions':[{'type':'A','status':'Maybe'}]}}", 422,
+           "status.conditions[0].status");
+
+    expect(*state, "POST " RULES, "{'metadata':{'name':'a'},'spec':{'taint':{'key':'k','effect':'None'," THEN "}}}",
+           201, THEN);
+    expect(*state, "PATCH " RULES "/a", "{'spec':{'taint':{'value':'v'}}}", 200, THEN);
+    expect(*state, "PATCH " RULES "/a", "{'spec':{'taint':{'effect':'NoSchedule','timeAdded':'2002-01-01T00:00:00Z'}}}",
+           200, "'timeAdded':'2002");
+    expect(*state, "PATCH " RULES "/a", "{'spec':{'taint':{'effect':'NoExecute'}}}", 200, "'timeAdded':'202");
+}
+
 static void expect_as_driver(struct fixture *f, const char *patch, int status, const char *text)
 {
     struct client c = {.peer.common_name = "driver"};
@@ -319,6 +347,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(claim_status, setup, teardown),
         cmocka_unit_test_setup_teardown(status_rights, setup, teardown),
         cmocka_unit_test_setup_teardown(slices, setup, teardown),
+        cmocka_unit_test_setup_teardown(taint_rules, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_specs, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_life, setup, teardown),
         cmocka_unit_test(pod_totals),
