@@ -56,3 +56,19 @@ struct json *resource_claim_owners(struct json_doc *d, struct slice pod_name, co
     json_append(owners, owner);
     return owners;
 }
+
+static bool rule_allows(const struct json *spec, const char *member, struct slice value)
+{
+    const struct json *selector = json_get(spec, "deviceSelector"), *wanted = json_get(selector, member);
+    return json_type(selector) == JSON_OBJECT && (wanted == NULL || slice_equal(json_string(wanted), value));
+}
+
+bool device_rule_selects_pool(const struct json *spec, struct slice driver, struct slice pool)
+{
+    return rule_allows(spec, "driver", driver) && rule_allows(spec, "pool", pool);
+}
+
+bool device_rule_selects_name(const struct json *spec, struct slice device)
+{
+    return rule_allows(spec, "device", device);
+}

@@ -30,4 +30,8 @@ void resource_claim_reserve(struct json_doc *d, struct json *status, struct slic
 /* The owner references of a claim that is made for one pod. */
 struct json *resource_claim_owners(struct json_doc *d, struct slice pod_name, const char *pod_uid);
 
+/* A DeviceTaintRule selects a device if both hold for its `spec`. A rule without a selector selects none. */
+bool device_rule_selects_pool(const struct json *spec, struct slice driver, struct slice pool);
+bool device_rule_selects_name(const struct json *spec, struct slice device);
+
 #endif

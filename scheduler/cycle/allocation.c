@@ -63,6 +63,18 @@ static struct json *add_config(struct json_doc *d, struct json *devices, const c
     return made;
 }
 
+/* A configuration without a list applies to all requests. */
+static void drop_complete_lists(struct json *devices, const struct device_option *const *chosen, size_t count)
+{
+    for (struct json_iterator i = json_iterate(json_get(devices, "config")); json_next(&i);) {
+        size_t listed = 0;
+        while (listed < count && device_option_is_listed(chosen[listed], json_get(i.value, "requests")))
+            listed++;
+        if (listed == count)
+            json_remove(i.value, "requests");
+    }
+}
+
 /* A class's configuration appears once, with all requests that use the class. The claim's follows, so that it wins. */
 static void add_configs(struct json_doc *d, struct json *devices, const struct demand_claim *claim,
                         const struct device_option *const *chosen, size_t count)
@@ -133,6 +145,7 @@ struct json *allocation_build(struct json_doc *d, const struct allocator *a, con
     }
     map_release(&seen);
     add_configs(d, devices, claim, chosen, count);
+    drop_complete_lists(devices, chosen, count);
     if (local || json_size(term) > 0)
         json_append(json_ensure_array(d, json_ensure_object(d, allocation, "nodeSelector"), "nodeSelectorTerms"),
                     local ? term_of_node(d, a->node->name) : term);

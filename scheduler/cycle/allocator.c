@@ -168,11 +168,11 @@ static bool selects(struct allocator *a, const struct device_option *o, const st
     const char *error = o->selectors[*ret_last].filter->error;
     a->stop = SEARCH_ERROR;
     if (*ret_last < o->class_selector_count)
-        (void)err_set(&a->error, ERR_INVALID, "class %.*s: selector #%zu: %s", SLICE_ARGS(o->class->name), *ret_last,
-                      error);
+        (void)err_set(&a->error, ERR_INVALID, "class %.*s: selector #%zu on device %s/%s: %s",
+                      SLICE_ARGS(o->class->name), *ret_last, d->slice->pool->key, d->use->name, error);
     else
-        (void)err_set(&a->error, ERR_INVALID, "claim %s: selector #%zu: %s", o->claim->key,
-                      *ret_last - o->class_selector_count, error);
+        (void)err_set(&a->error, ERR_INVALID, "claim %s: selector #%zu on device %s/%s: %s", o->claim->key,
+                      *ret_last - o->class_selector_count, d->slice->pool->key, d->use->name, error);
     return false;
 }
 
@@ -202,7 +202,8 @@ static bool meets_constraint(struct allocator *a, const struct device_option *o,
     return value != NULL;
 }
 
-static bool has_capacity(struct allocator *a, const struct device_option *o, struct device *d)
+/* `if_unused`: the shares of the device do not count. */
+static bool has_capacity(struct allocator *a, const struct device_option *o, struct device *d, bool if_unused)
 {
     if (!d->shareable && o->capacity == NULL)
         return true;
@@ -215,8 +216,10 @@ static bool has_capacity(struct allocator *a, const struct device_option *o, str
     }
     for (struct json_iterator i = json_iterate(all); json_next(&i);) {
         spend(a, STEPS_QUANTITY);
-        if (!device_option_consumes(o, i.key, i.value, &amount, &total) ||
-            (d->shareable && !o->admin && *device_use_consumed(d->use, i.key) + amount.nano > total.nano))
+        if (!device_option_consumes(o, i.key, i.value, &amount, &total))
+            return false;
+        if (d->shareable && !o->admin &&
+            (if_unused ? 0 : *device_use_consumed(d->use, i.key)) + amount.nano > total.nano)
             return false;
     }
     return true;
@@ -234,9 +237,12 @@ static bool has_counters(struct allocator *a, const struct device *d)
 
 static bool is_tolerated(struct allocator *a, const struct device_option *o, const struct device *d)
 {
-    if (d->taints == NULL)
+    if (d->taints == NULL && d->rule_taint_count == 0)
         return true;
-    spend(a, json_size(d->taints) * (json_size(o->tolerations) + 2) * STEPS_LOOKUP);
+    spend(a, (json_size(d->taints) + d->rule_taint_count) * (json_size(o->tolerations) + 2) * STEPS_LOOKUP);
+    for (uint32_t i = 0; i < d->rule_taint_count; i++)
+        if (taint_tolerated_by(d->rule_taints[i], o->tolerations) == NULL)
+            return false;
     return taints_tolerated(d->taints, o->tolerations, "NoSchedule") &&
            taints_tolerated(d->taints, o->tolerations, "NoExecute");
 }
@@ -259,7 +265,7 @@ static enum hindrance hindrance_of(struct allocator *a, const struct device_opti
         return IN_USE;
     if (!is_tolerated(a, o, d))
         return TAINTED;
-    if (!has_capacity(a, o, d))
+    if (!has_capacity(a, o, d, false))
         return SMALL;
     if (!o->admin && !has_counters(a, d))
         return NO_COUNTERS;
@@ -387,7 +393,7 @@ static bool pick_some(struct allocator *a, size_t request, const struct device_o
     return false;
 }
 
-/* "All" is unknown while a pool is incomplete. A capacity request works like a selector here. */
+/* "All" is unknown while a pool is incomplete. A device that is too small does not belong to it, but a full one does. */
 static bool pick_all(struct allocator *a, size_t request, const struct device_option *o)
 {
     const size_t before = a->pick_count;
@@ -395,7 +401,7 @@ static bool pick_all(struct allocator *a, size_t request, const struct device_op
     bool complete = a->flawed == NULL;
     size_t last;
     for (struct device *d; complete && (d = next_device(a, &at)) != NULL;) {
-        if (!selects(a, o, d, &last) || !has_capacity(a, o, d))
+        if (!selects(a, o, d, &last) || !has_capacity(a, o, d, true))
             continue;
         complete = hindrance_of(a, o, d) == NONE && has_space_for(a, o, 1);
         if (complete)

@@ -149,6 +149,9 @@ void decision_text(const struct decision *d, struct buf *out)
         append_sorted(out, texts, d->reason_count);
     if (d->awaits)
         buf_append_str(out, " preemption: not eligible due to a terminating pod on the nominated node.");
+    else if (d->nominated != NULL)
+        buf_printf(out, " preemption: found a potential placement for pod on node %s, preempting %zu victims", d->nominated,
+                   d->victim_count);
     if (d->nominated != NULL || d->without_preemption)
         return;
     if (!d->may_preempt) {

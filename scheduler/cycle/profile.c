@@ -24,6 +24,8 @@ static void set_defaults(struct profile *p, const char *name)
     *p = (struct profile){.name = mem_strdup(name), .hard_affinity_weight = 1, .device_timeout_ms = DEVICE_TIMEOUT_MS};
     for (size_t i = 0; scheduler_plugins()[i] != NULL; i++)
         p->weights[i] = scheduler_plugins()[i]->weight;
+    for (size_t used = 0; used < ARRAY_LEN(p->storage_scores); used++)
+        p->storage_scores[used] = (uint8_t)(100 - used);
 }
 
 void scheduler_config_default(struct scheduler_config *ret, const char *name)
@@ -192,6 +194,29 @@ static int read_device_timeout(struct profile *p, const struct json *value, stru
     return 0;
 }
 
+/* The scores between two points lie on a line. Beyond the first and the last point they are constant. */
+static int read_storage_shape(struct profile *p, const struct json *shape, struct err *reterr)
+{
+    int64_t from = -1, from_score = 0;
+    for (struct json_iterator i = json_iterate(shape); json_next(&i);) {
+        const int64_t to = json_int_at(i.value, "utilization", 0), tenth = json_int_at(i.value, "score", 0);
+        if (to <= from || to > 100 || tenth < 0 || tenth > 10)
+            return err_set(
+                reterr, ERR_INVALID,
+                "profile %s: pluginConfig: shape needs rising utilizations from 0 to 100, and scores from 0 to 10",
+                p->name);
+
+        const int64_t score = 10 * tenth;
+        for (int64_t used = from + 1; used <= 100; used++)
+            p->storage_scores[used] =
+                (uint8_t)(from < 0 || used >= to ? score
+                                                 : from_score + (score - from_score) * (used - from) / (to - from));
+        from = to;
+        from_score = score;
+    }
+    return 0;
+}
+
 static int read_arguments(struct profile *p, const struct json *one, struct err *reterr)
 {
     struct slice plugin = json_string_at(one, "name");
@@ -209,6 +234,8 @@ static int read_arguments(struct profile *p, const struct json *one, struct err 
     while (code == 0 && json_next(&i))
         if (slice_is(plugin, "DynamicResources") && slice_is(i.key, "bindingTimeout"))
             code = read_device_timeout(p, i.value, reterr);
+        else if (slice_is(plugin, "VolumeBinding") && slice_is(i.key, "shape"))
+            code = read_storage_shape(p, i.value, reterr);
         else if (!slice_is(i.key, "apiVersion") && !slice_is(i.key, "kind"))
             code = unknown_argument(p, plugin, i.key.data, reterr);
     return code;
@@ -240,11 +267,11 @@ static const char *keys_below(struct slice parent)
     static const char *const rows[][2] = {
         {"profiles", "schedulerName percentageOfNodesToScore plugins pluginConfig"},
         {"plugins", "multiPoint preEnqueue queueSort preFilter filter postFilter preScore score reserve permit preBind "
-                    "bind postBind placementGenerate placementScore"},
+                    "bind postBind placementGenerate placementScore podGroupPostFilter"},
         {"enabled disabled resources", "name weight"},
         {"pluginConfig", "name args"},
-        {"args",
-         "apiVersion kind scoringStrategy hardPodAffinityWeight ignorePreferredTermsOfExistingPods bindingTimeout"},
+        {"args", "apiVersion kind scoringStrategy hardPodAffinityWeight ignorePreferredTermsOfExistingPods "
+                 "bindingTimeout shape"},
         {"scoringStrategy", "type resources requestedToCapacityRatio"},
         {"requestedToCapacityRatio", "shape"},
         {"shape", "utilization score"},

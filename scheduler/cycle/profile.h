@@ -24,6 +24,7 @@ struct profile {
     bool own_preferences_only;    /* a pod without preferred pod affinity gets no InterPodAffinity score */
     int32_t hard_affinity_weight; /* the score weight of an existing pod's required affinity */
     int64_t device_timeout_ms;    /* for the binding conditions of devices, from the allocation on */
+    uint8_t storage_scores[101];  /* VolumeBinding's score by the percentage of the storage that a pod would use */
 };
 
 struct scheduler_config {

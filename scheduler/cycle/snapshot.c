@@ -447,7 +447,7 @@ static uint64_t shape_of(const struct snapshot *s, const struct pod_info *pod, c
     uint64_t sum = content_at(o, paths, ARRAY_LEN(paths));
     for (size_t i = 0; i < pod->images.count; i++) {
         sum = mix(mix(sum, table_hash(slice_str(pod->images.all[i].name))), pod->images.all[i].nodes);
-        sum = mix(mix(sum, s->known), pod->images.containers);
+        sum = mix(mix(sum, s->known), pod->images.users);
     }
     for (size_t r = 0; r < pod->requests.count; r++)
         sum = mix(mix(sum, pod->requests.all[r].kind), (uint64_t)pod->requests.all[r].value);

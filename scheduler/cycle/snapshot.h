@@ -40,6 +40,7 @@ struct pod_claim {
     const struct free_volume **fits;  /* on some node, the smallest first */
     size_t fit_count;
     const struct object *chosen; /* for the node looked at last; NULL: a volume would be made */
+    int64_t offered_bytes;       /* the size of that volume, or the free capacity for a new one; -1: unknown */
 
     struct promise *promise; /* from reserve on */
 };

@@ -29,7 +29,7 @@
 
 #define CONTINUATION_REST 4 /* a cycle that ran out of time continues after so many times its duration */
 
-enum { PODS, NODES, NAMESPACES, BUDGETS, SERVICES, ATTACHMENTS, CLAIMS, VOLUMES, CLASSES, DRIVERS, DRIVER_NODES, CAPACITIES, DEVICE_CLAIMS, DEVICE_CLASSES, DEVICE_SLICES, INFORMERS };
+enum { PODS, NODES, NAMESPACES, BUDGETS, SERVICES, ATTACHMENTS, CLAIMS, VOLUMES, CLASSES, DRIVERS, DRIVER_NODES, CAPACITIES, DEVICE_CLAIMS, DEVICE_CLASSES, DEVICE_SLICES, DEVICE_RULES, INFORMERS };
 
 struct scheduler_session {
     struct env *env;
@@ -639,6 +639,13 @@ static void device_slice_changed(void *arg, struct object *old, struct object *n
     wake_soon(s);
 }
 
+static void device_rule_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    s->backlog.devices |= devices_rule_changed(&s->snapshot.devices, old, new);
+    wake_soon(s);
+}
+
 /* The former leader's nominations count from the first cycle on, and not only after their pods' own cycles. */
 static void restore_nominations(struct scheduler_session *s)
 {
@@ -667,7 +674,7 @@ static void synced(void *arg)
         const struct informer *cache = s->informers[i];
         const bool is_current = informer_synced(cache) && informer_version(cache) >= s->term_version;
         ready &= is_current || (informer_is_absent(cache) && !informer_synced(cache));
-        served &= is_current;
+        served &= is_current || i == DEVICE_RULES; /* devices are older than their rules */
     }
     s->snapshot.devices.served = served;
     if (!ready)
@@ -736,6 +743,7 @@ static void start_informers(struct scheduler_session *s)
         [DEVICE_CLAIMS] = {.path = RESOURCE_API "/resourceclaims", .changed = device_claim_changed, .absent = synced},
         [DEVICE_CLASSES] = {.path = RESOURCE_API "/deviceclasses", .changed = device_class_changed, .absent = synced},
         [DEVICE_SLICES] = {.path = RESOURCE_API "/resourceslices", .changed = device_slice_changed, .absent = synced},
+        [DEVICE_RULES] = {.path = RESOURCE_API "/devicetaintrules", .changed = device_rule_changed, .absent = synced},
     };
     s->informers_open = INFORMERS;
     for (size_t i = 0; i < INFORMERS; i++) {

@@ -112,6 +112,9 @@ enum filter_result device_filter_evaluate(struct device_filter *f, uint32_t numb
     if (code == 0)
         return f->results[number] = matches ? FILTER_MATCHES : FILTER_DIFFERS;
     mem_free(f->error);
-    f->error = mem_printf("CEL runtime error: %s", own.exceeded ? TOO_COSTLY : why.message);
+    const char *cause = own.exceeded ? TOO_COSTLY : why.message;
+    f->error = mem_printf(
+        "CEL runtime error: %s%s", cause,
+        strstr(cause, "no such key:") != NULL ? ". Guard an optional field with has(), or with .? and orValue()" : "");
     return f->results[number] = FILTER_FAILS;
 }

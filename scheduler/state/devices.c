@@ -5,7 +5,7 @@
  *   exists while it has a slice or a use.
  * - A claim has at most one holding: the allocation in the cache, or one that this scheduler has promised.
  * - A device draws on its pool's counters once while it is in use, however many claims share it.
- * - A pool's state and counters are valid only after devices_settle.
+ * - A pool's state, counters and rules' taints are valid only after devices_settle.
  * - `clock` only grows. Changes of slices, classes and holdings record it in a host, which expires cached verdicts. */
 #include "common/base.h"
 
@@ -13,6 +13,8 @@
 
 #include "common/encoding/json_scan.h"
 #include "common/kube/quantity.h"
+#include "common/kube/resource_claim.h"
+#include "common/kube/taint.h"
 #include "common/mem.h"
 #include "common/table_hash.h"
 
@@ -321,8 +323,21 @@ static void pool_reset(struct devices *d, struct device_pool *p)
         for (struct device *one = s->devices; one < s->devices + s->count; one++) {
             one->use->device = NULL;
             one->draws = NULL;
-            one->draw_count = 0;
+            one->draw_count = one->rule_taint_count = one->rule_taint_capacity = 0;
+            one->rule_taints = NULL;
         }
+    }
+}
+
+static void apply_rule(struct device_pool *p, const struct json *spec)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&p->uses, &at)) != NULL;) {
+        struct device *one = ((struct device_use *)e->value)->device;
+        if (one == NULL || !device_rule_selects_name(spec, map_key(e)))
+            continue;
+        ARENA_GROW(&p->memory, one->rule_taints, one->rule_taint_count, one->rule_taint_capacity, 1u);
+        one->rule_taints[one->rule_taint_count++] = json_get(spec, "taint");
     }
 }
 
@@ -349,6 +364,9 @@ static void pool_settle(struct devices *d, struct device_pool *p)
     for (size_t at = 0; (e = map_next(&p->slices, &at)) != NULL;)
         if (((struct device_slice *)e->value)->generation == p->generation)
             enter_devices(p, e->value, &counters);
+    for (size_t at = 0; (e = map_next(&d->rules, &at)) != NULL;)
+        if (device_rule_selects_pool(((struct device_rule *)e->value)->spec, p->driver, p->name))
+            apply_rule(p, ((struct device_rule *)e->value)->spec);
 }
 
 void devices_settle(struct devices *d)
@@ -358,6 +376,56 @@ void devices_settle(struct devices *d)
         pool_settle(d, e->value);
     map_release(&d->unsettled);
     device_filters_trim(&d->filters);
+}
+
+/* --- rules --- */
+
+static void rule_free(struct device_rule *r)
+{
+    if (r != NULL)
+        json_doc_free(r->doc);
+    mem_free(r);
+}
+
+/* NULL if the rule is gone or hinders no allocation. */
+static struct device_rule *rule_new(const struct object *o)
+{
+    if (o == NULL)
+        return NULL;
+
+    struct device_rule *r = NEW(struct device_rule);
+    r->doc = json_doc_new();
+    r->spec = json_get(object_tree(o, r->doc), "spec");
+    const struct json *taint = json_get(r->spec, "taint");
+    if (taint_has_effect(taint, "NoSchedule") || taint_has_effect(taint, "NoExecute"))
+        return r;
+    rule_free(r);
+    return NULL;
+}
+
+static void unsettle_selected(struct devices *d, const struct device_rule *r)
+{
+    struct map_entry *e;
+    for (size_t at = 0; r != NULL && (e = map_next(&d->pools, &at)) != NULL;) {
+        struct device_pool *p = e->value;
+        if (device_rule_selects_pool(r->spec, p->driver, p->name))
+            unsettle(d, p);
+    }
+}
+
+bool devices_rule_changed(struct devices *d, const struct object *old, const struct object *new)
+{
+    const struct slice name = (new != NULL ? new : old)->name;
+    struct device_rule *before = map_get(&d->rules, name), *now = rule_new(new);
+    if (before == now || (before != NULL && now != NULL && json_equal(before->spec, now->spec))) {
+        rule_free(now);
+        return false;
+    }
+
+    unsettle_selected(d, before);
+    unsettle_selected(d, now);
+    rule_free(now != NULL ? map_put(&d->rules, name, now) : map_remove(&d->rules, name));
+    return true;
 }
 
 /* --- classes --- */
@@ -546,6 +614,7 @@ void devices_release(struct devices *d)
     for (size_t i = 0; i < DEVICE_MEMOS; i++)
         mem_free(d->memos[i].nodes);
     MAP_RELEASE_WITH(&d->classes, class_free);
+    MAP_RELEASE_WITH(&d->rules, rule_free);
     map_release(&d->holdings);
     map_release(&d->slices);
     map_release(&d->pools);

@@ -37,6 +37,8 @@ struct device_reach {
 struct device {
     struct device_use *use;
     const struct json *json, *taints;
+    const struct json **rule_taints; /* from the DeviceTaintRules that select it, in its pool's memory */
+    uint32_t rule_taint_count, rule_taint_capacity;
     struct device_slice *slice;
     struct device_reach reach;
     struct device_draw *draws;
@@ -69,7 +71,7 @@ struct device_pool {
     char *key;                /* "driver/pool" */
     struct slice driver, name;
     struct map slices, uses; /* by name */
-    struct arena memory;     /* counters, draws and `flaw` */
+    struct arena memory;     /* counters, draws, lists of taints and `flaw` */
 };
 
 /* The slices that name one node, or all those that name none. */
@@ -86,6 +88,12 @@ struct device_class {
     const struct json *spec;
     struct slice name;
     int64_t created_us;
+};
+
+/* A DeviceTaintRule that keeps devices from claims. */
+struct device_rule {
+    struct json_doc *doc;
+    const struct json *spec;
 };
 
 /* The allocation of one claim. */
@@ -112,9 +120,9 @@ struct device_memo {
 
 /* Zero-initialised is empty. */
 struct devices {
-    bool served;              /* the caches of all three kinds are filled */
+    bool served;              /* the caches of slices, classes and claims are filled */
     const struct map *claims; /* key → struct object *; the owner's cache, which may be NULL */
-    struct map slices, pools, hosts, classes;
+    struct map slices, pools, hosts, classes, rules;
     struct map holdings;  /* claim key → struct device_holding * */
     struct map unsettled; /* the pools whose slices have changed */
     struct map extended;  /* name of an extended resource → its class; filled on demand */
@@ -132,6 +140,8 @@ void devices_release(struct devices *d);
 /* `old` or `new` may be NULL, as in an informer's callback. */
 void devices_slice_changed(struct devices *d, const struct object *old, const struct object *new);
 void devices_class_changed(struct devices *d, const struct object *old, const struct object *new);
+bool devices_rule_changed(struct devices *d, const struct object *old,
+                          const struct object *new); /* true: its effect has changed */
 bool devices_claim_changed(struct devices *d, const struct object *old,
                            const struct object *new); /* true: some are free again */
 /* Brings the pools up to date. Call it before reading them. */

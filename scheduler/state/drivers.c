@@ -12,7 +12,8 @@ struct capacity {
     struct list link; /* in its shelf */
     char *shelf;
     struct selector nodes;
-    int64_t bytes; /* size of the largest volume that can be created */
+    int64_t bytes;      /* size of the largest volume that can be created */
+    int64_t free_bytes; /* 0: the driver does not say */
 };
 
 /* --- limits --- */
@@ -22,7 +23,7 @@ static char *limit_key(struct slice node, struct slice driver)
     return mem_printf("%.*s\n%.*s", SLICE_ARGS(node), SLICE_ARGS(driver));
 }
 
-/* Returns a hash of the CSINode's limits. */
+/* Returns a hash of the CSINode's drivers and limits. */
 static uint64_t limits_set(struct drivers *s, const struct object *node, bool present)
 {
     if (node == NULL)
@@ -32,14 +33,14 @@ static uint64_t limits_set(struct drivers *s, const struct object *node, bool pr
     struct json_iterator at = json_iterate(json_at(object_tree(node, d), "spec.drivers"));
     while (json_next(&at)) {
         const int64_t count = json_int_at(at.value, "allocatable.count", -1);
-        if (count < 0)
-            continue;
         SCOPED_TEXT char *key = limit_key(node->name, json_string_at(at.value, "name"));
         hash = hash * 31 + hash_bytes(slice_str(key)) + (uint64_t)count;
+        (void)map_remove(&s->installed, slice_str(key));
+        (void)map_remove(&s->limits, slice_str(key));
         if (present)
+            (void)map_put(&s->installed, slice_str(key), s);
+        if (present && count >= 0)
             (void)map_put(&s->limits, slice_str(key), (void *)(uintptr_t)(count + 1));
-        else
-            (void)map_remove(&s->limits, slice_str(key));
     }
     return hash;
 }
@@ -54,6 +55,14 @@ int64_t drivers_limit(const struct drivers *s, const char *node, struct slice dr
 {
     SCOPED_TEXT char *key = limit_key(slice_str(node), driver);
     return (int64_t)(uintptr_t)map_get(&s->limits, slice_str(key)) - 1;
+}
+
+bool drivers_miss(const struct drivers *s, const char *node, struct slice driver)
+{
+    if (map_get(&s->required, driver) == NULL)
+        return false;
+    SCOPED_TEXT char *key = limit_key(slice_str(node), driver);
+    return map_get(&s->installed, slice_str(key)) == NULL;
 }
 
 static void volumes_free(struct map *volumes)
@@ -90,10 +99,14 @@ void drivers_attachment_changed(struct drivers *s, const struct object *old, con
 void drivers_driver_changed(struct drivers *s, const struct object *old, const struct object *new)
 {
     SCOPED_DOC struct json_doc *d = json_doc_new();
-    if (old != NULL)
-        (void)map_remove(&s->tracking, old->name);
-    if (new != NULL && json_bool_at(object_tree(new, d), "spec.storageCapacity", false))
-        (void)map_put(&s->tracking, new->name, s);
+    const struct slice name = (new != NULL ? new : old)->name;
+    const struct json *spec = new == NULL ? NULL : json_get(object_tree(new, d), "spec");
+    (void)map_remove(&s->tracking, name);
+    (void)map_remove(&s->required, name);
+    if (json_bool_at(spec, "storageCapacity", false))
+        (void)map_put(&s->tracking, name, s);
+    if (json_bool_at(spec, "preventPodSchedulingIfMissing", false))
+        (void)map_put(&s->required, name, s);
 }
 
 bool drivers_track_capacity(const struct drivers *s, struct slice driver)
@@ -133,6 +146,8 @@ static void capacity_add(struct drivers *s, const char *key, const struct json *
     struct capacity *c = NEW(struct capacity);
     c->nodes = nodes;
     c->bytes = quantity_value(size);
+    c->free_bytes =
+        quantity_parse(json_string_at(tree, "capacity"), &size, NULL) == 0 ? MAX(quantity_value(size), (int64_t)0) : 0;
     c->shelf = shelf_key(json_string_at(tree, "storageClassName"), has_label ? first.key : SLICE(""),
                          has_label ? json_string(first.value) : SLICE(""));
     struct list *shelf = map_get(&s->shelves, slice_str(c->shelf));
@@ -155,28 +170,27 @@ void drivers_capacity_changed(struct drivers *s, const struct object *old, const
 }
 
 /* Frees `key`. */
-static bool shelf_has_room(const struct drivers *s, char *key, const struct json *labels, int64_t bytes)
+static int64_t shelf_room(const struct drivers *s, char *key, const struct json *labels, int64_t bytes)
 {
     struct list *shelf = map_get(&s->shelves, slice_str(key));
     mem_free(key);
     if (shelf == NULL)
-        return false;
+        return -1;
     LIST_FOR_EACH(at, shelf)
     {
         const struct capacity *c = container_of(at, struct capacity, link);
         if (c->bytes >= bytes && selector_matches_json(&c->nodes, labels))
-            return true;
+            return c->free_bytes;
     }
-    return false;
+    return -1;
 }
 
-bool drivers_have_room(const struct drivers *s, struct slice class, const struct json *labels, int64_t bytes)
+int64_t drivers_room(const struct drivers *s, struct slice class, const struct json *labels, int64_t bytes)
 {
-    struct json_iterator at = json_iterate(labels);
-    while (json_next(&at))
-        if (shelf_has_room(s, shelf_key(class, at.key, json_string(at.value)), labels, bytes))
-            return true;
-    return shelf_has_room(s, shelf_key(class, SLICE(""), SLICE("")), labels, bytes);
+    int64_t room = -1;
+    for (struct json_iterator at = json_iterate(labels); room < 0 && json_next(&at);)
+        room = shelf_room(s, shelf_key(class, at.key, json_string(at.value)), labels, bytes);
+    return room >= 0 ? room : shelf_room(s, shelf_key(class, SLICE(""), SLICE("")), labels, bytes);
 }
 
 void drivers_release(struct drivers *s)
@@ -188,5 +202,7 @@ void drivers_release(struct drivers *s)
     map_release(&s->shelves);
     map_release(&s->tracking);
     map_release(&s->limits);
+    map_release(&s->installed);
+    map_release(&s->required);
     MAP_RELEASE_WITH(&s->attached, volumes_free);
 }

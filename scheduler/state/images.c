@@ -22,9 +22,10 @@ static char *with_tag(struct slice name)
 
 static void add_all(struct wanted_images *w, const struct map *counts, const struct json *list, const char *path)
 {
-    for (struct json_iterator i = json_iterate(list); counts->size > 0 && json_next(&i);) {
+    for (struct json_iterator i = json_iterate(list); json_next(&i);) {
         const struct slice image = json_string_at(i.value, path);
-        if (image.size == 0)
+        w->users += image.size > 0;
+        if (image.size == 0 || counts->size == 0)
             continue;
 
         char *name = with_tag(image);
@@ -40,10 +41,9 @@ static void add_all(struct wanted_images *w, const struct map *counts, const str
 
 struct wanted_images wanted_images_read(const struct map *counts, const struct json *spec)
 {
-    const struct json *containers = json_get(spec, "containers"), *init = json_get(spec, "initContainers");
-    struct wanted_images w = {.containers = json_size(containers) + json_size(init)};
-    add_all(&w, counts, containers, "image");
-    add_all(&w, counts, init, "image");
+    struct wanted_images w = {};
+    add_all(&w, counts, json_get(spec, "containers"), "image");
+    add_all(&w, counts, json_get(spec, "initContainers"), "image");
     add_all(&w, counts, json_get(spec, "volumes"), "image.reference");
     return w;
 }

@@ -13,7 +13,7 @@ struct wanted_images {
         size_t nodes;
     } *all;
     size_t count, capacity;
-    size_t containers; /* all of the pod, including init containers */
+    size_t users; /* all containers and image volumes of the pod */
 };
 
 /* Adds a node's status.images to `counts`, or subtracts them. */

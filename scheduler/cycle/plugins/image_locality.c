@@ -31,7 +31,7 @@ static int32_t rate(struct cycle *c, void *state, const struct node_info *node)
         bytes = saturate_add(bytes, (int64_t)((double)size * share));
     }
 
-    const int64_t most = IMAGE_MOST * (int64_t)images->containers;
+    const int64_t most = IMAGE_MOST * (int64_t)images->users;
     bytes = MIN(bytes, most);
     return bytes <= IMAGE_LEAST ? 0 : (int32_t)((bytes - IMAGE_LEAST) * 100 / (most - IMAGE_LEAST));
 }

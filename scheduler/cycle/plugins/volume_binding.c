@@ -1,7 +1,8 @@
 /* VolumeBinding places a pod where its claims can get their volumes. A WaitForFirstConsumer claim gets the smallest
  * existing volume that fits, or a new one for the chosen node. The scheduler writes the volume's claimRef, or the
  * node into an annotation of the claim, and the volume controllers do the rest. The pod is bound after its claims.
- * If the pod is not bound, those writes stay, and later decisions of any scheduler respect them. */
+ * If the pod is not bound, those writes stay, and later decisions of any scheduler respect them. By default, the score
+ * prefers the node whose storage the claims would fill least. */
 #include "common/base.h"
 
 #include "common/kube/node_selector.h"
@@ -107,12 +108,17 @@ static void look_for_volume(const struct storage *s, struct pod_claim *c, const 
     const struct promise *p = storage_promise(s, c->object->uid);
     c->kept = kept_for(s, c, d);
     c->only_node = json_string(json_get(json_at(claim, "metadata.annotations"), SELECTED_NODE));
-    if (c->kept != NULL)
-        c->affinity = affinity_of(c->kept, d);
-    else if (p != NULL)
+    if (c->kept != NULL) {
+        struct storage_facts facts;
+        const struct json *volume = object_tree(c->kept, d);
+        storage_facts_of_volume(volume, &facts);
+        c->affinity = json_at(volume, "spec.nodeAffinity.required");
+        c->offered_bytes = facts.bytes;
+    } else if (p != NULL) {
         c->only_node = slice_str(p->node);
-    else if (c->only_node.size == 0)
+    } else if (c->only_node.size == 0) {
         find_free(s, c, claim, &pod->budget);
+    }
 }
 
 static int by_need(const void *a, const void *b)
@@ -164,10 +170,12 @@ static const char *look_up(const struct snapshot *s, struct pod_info *pod)
 
 static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char **ret_why)
 {
-    (void)ret_state;
     if (c->pod->claim_count == 0)
         return PRE_FILTER_SKIP;
     *ret_why = look_up(c->snapshot, c->pod);
+    for (struct pod_claim *one = c->pod->claims; one < c->pod->claims + c->pod->claim_count; one++)
+        if (!one->bound && (one->kept != NULL || one->fit_count > 0 || one->reporting != NULL))
+            *ret_state = one; /* any pointer: nodes can differ in their scores */
     return *ret_why == NULL ? PRE_FILTER_LOOK : PRE_FILTER_NEVER;
 }
 
@@ -226,8 +234,10 @@ static bool choose(const struct pod_info *pod, size_t n, const struct node_info 
     if (c->kept != NULL)
         return reaches(node, c->affinity);
     for (size_t i = 0; i < c->fit_count && c->chosen == NULL; i++)
-        if (reaches(node, c->fits[i]->affinity) && !is_chosen(pod, n, c->fits[i]->object))
+        if (reaches(node, c->fits[i]->affinity) && !is_chosen(pod, n, c->fits[i]->object)) {
             c->chosen = c->fits[i]->object;
+            c->offered_bytes = c->fits[i]->facts.bytes;
+        }
     return c->chosen != NULL ||
            ((c->only_node.size == 0 || slice_is(c->only_node, node->name)) && can_make(c->class, node));
 }
@@ -245,9 +255,12 @@ static const char *obstacle(const struct pod_info *pod, const struct node_info *
         if (!pod->claims[i].bound && !choose(pod, i, node))
             return no_volume;
     for (size_t i = 0; i < pod->claim_count; i++) {
-        const struct pod_claim *c = &pod->claims[i];
-        if (!c->bound && c->chosen == NULL && c->reporting != NULL &&
-            !drivers_have_room(c->reporting, c->facts.class, node->labels, c->facts.bytes))
+        struct pod_claim *c = &pod->claims[i];
+        if (c->bound || c->chosen != NULL)
+            continue;
+        c->offered_bytes =
+            c->reporting == NULL ? -1 : drivers_room(c->reporting, c->facts.class, node->labels, c->facts.bytes);
+        if (c->reporting != NULL && c->offered_bytes < 0)
             return "node(s) did not have enough free storage";
     }
     return NULL;
@@ -264,6 +277,55 @@ static size_t why(struct cycle *c, void *state, const struct node_info *node, co
     (void)state;
     ret[0] = obstacle(c->pod, node);
     return 1;
+}
+
+/* --- Score --- */
+
+static bool has_rates(const void *state) { return state != NULL; }
+
+/* `existing`: only the claims that get an existing volume count, and else only the others. */
+static bool is_rated(const struct pod_claim *c, bool existing)
+{
+    return !c->bound && (c->chosen != NULL) == existing && c->offered_bytes >= 0;
+}
+
+/* The percentage of its storage that the class of the n-th claim would use; -1 if an earlier claim has that class. New
+ * volumes share one capacity. */
+static int utilization(const struct pod_info *pod, size_t n, bool existing)
+{
+    __int128 requested = 0, offered = 0;
+    for (size_t i = 0; i < pod->claim_count; i++) {
+        const struct pod_claim *c = &pod->claims[i];
+        if (!is_rated(c, existing) || !slice_equal(c->facts.class, pod->claims[n].facts.class))
+            continue;
+        if (i < n)
+            return -1;
+        requested += MAX(c->facts.bytes, (int64_t)0);
+        offered = (existing ? offered : 0) + c->offered_bytes;
+    }
+    return requested >= offered ? 100 : (int)(requested * 100 / offered);
+}
+
+/* The mean of the classes' scores. */
+static int32_t rate(struct cycle *c, void *, const struct node_info *node)
+{
+    const struct pod_info *pod = c->pod;
+    if (obstacle(pod, node) != NULL)
+        return 0; /* a profile has disabled the filter */
+
+    bool existing = false;
+    for (size_t i = 0; i < pod->claim_count; i++)
+        existing |= is_rated(&pod->claims[i], true);
+
+    int32_t sum = 0, classes = 0;
+    for (size_t i = 0; i < pod->claim_count; i++) {
+        const int used = is_rated(&pod->claims[i], existing) ? utilization(pod, i, existing) : -1;
+        if (used < 0)
+            continue;
+        sum += pod->profile != NULL ? pod->profile->storage_scores[used] : 100 - used;
+        classes++;
+    }
+    return classes == 0 ? 0 : (2 * sum + classes) / (2 * classes);
 }
 
 /* --- Reserve --- */
@@ -409,6 +471,9 @@ const struct plugin plugin_volume_binding = {
     .pre_filter = pre_filter,
     .fits = fits,
     .why = why,
+    .has_rates = has_rates,
+    .rate = rate,
+    .weight = 1,
     .reserve = reserve,
     .unreserve = unreserve,
     .pre_bind = pre_bind,

@@ -1,4 +1,5 @@
-/* NodeVolumeLimits keeps the number of a CSI driver's volumes on a node within the limit of the node's CSINode. */
+/* NodeVolumeLimits keeps the number of a CSI driver's volumes on a node within the limit of the node's CSINode. It
+ * also keeps a pod from the nodes that lack its driver, if the driver asks for that. */
 #include "common/base.h"
 
 #include "scheduler/cycle/framework.h"
@@ -15,7 +16,9 @@ static struct slice driver_of(const struct storage *s, const char *key)
 static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char **ret_why)
 {
     (void)ret_state, (void)ret_why;
-    return c->pod->claim_count > 0 && c->snapshot->storage.drivers.limits.size > 0 ? PRE_FILTER_LOOK : PRE_FILTER_SKIP;
+    const struct drivers *drivers = &c->snapshot->storage.drivers;
+    return c->pod->claim_count > 0 && drivers->limits.size + drivers->required.size > 0 ? PRE_FILTER_LOOK
+                                                                                        : PRE_FILTER_SKIP;
 }
 
 /* PersistentVolumes with the same handle are one volume. One that does not exist yet is known by its claim. */
@@ -58,9 +61,8 @@ static bool is_within(const struct cycle *c, const struct node_info *node, struc
     return volumes.size == before || volumes.size <= limit;
 }
 
-static bool fits(struct cycle *c, void *state, const struct node_info *node)
+static bool is_within_all(const struct cycle *c, const struct node_info *node)
 {
-    (void)state;
     const struct storage *s = &c->snapshot->storage;
     SCOPED(map_release) struct map checked = {0}; /* drivers */
     const struct map *attached = map_get(&s->drivers.attached, slice_str(node->name));
@@ -77,11 +79,37 @@ static bool fits(struct cycle *c, void *state, const struct node_info *node)
     return within;
 }
 
+/* Empty: none. */
+static struct slice missing_driver(const struct cycle *c, const struct node_info *node)
+{
+    const struct storage *s = &c->snapshot->storage;
+    for (size_t i = 0; i < c->pod->claim_count && s->drivers.required.size > 0; i++) {
+        const struct slice driver = driver_of(s, c->pod->claims[i].key);
+        if (drivers_miss(&s->drivers, node->name, driver))
+            return driver;
+    }
+    return (struct slice){};
+}
+
+static bool fits(struct cycle *c, void *, const struct node_info *node)
+{
+    return missing_driver(c, node).size == 0 && is_within_all(c, node);
+}
+
+static size_t why(struct cycle *c, void *, const struct node_info *node, const char *ret[WHY_MAX])
+{
+    const struct slice driver = missing_driver(c, node);
+    ret[0] = driver.size == 0
+                 ? "node(s) exceed max volume count"
+                 : arena_printf(&c->memory, "%.*s CSI driver is not installed on the node", SLICE_ARGS(driver));
+    return 1;
+}
+
 const struct plugin plugin_volume_limits = {
     .name = "NodeVolumeLimits",
     .pre_filter = pre_filter,
     .fits = fits,
-    .reason = "node(s) exceed max volume count",
+    .why = why,
     .eviction_helps = true,
     .storage_helps = true,
 };

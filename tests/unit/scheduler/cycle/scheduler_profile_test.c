@@ -48,6 +48,22 @@ static void what_is_not_honoured_is_refused(void **state)
         "profile default-scheduler: pluginConfig: this scoringStrategy.type of NodeResourcesFit is not supported");
 }
 
+static void a_shape_gives_the_scores_of_storage(void **)
+{
+#define SHAPE(points) HEAD "profiles: [{pluginConfig: [{name: VolumeBinding, args: {shape: [" points "]}}]}]\n"
+    struct scheduler_config c;
+    struct err why;
+    assert_ok(
+        scheduler_config_read(SLICE(SHAPE("{utilization: 50, score: 2}, {utilization: 80, score: 5}")), &c, &why));
+    const uint8_t *scores = c.profiles[0].storage_scores;
+    assert_true(scores[0] == 20 && scores[50] == 20 && scores[61] == 31 && scores[80] == 50 && scores[100] == 50);
+    assert_int_equal(c.unknown_keys.size, 0);
+    scheduler_config_release(&c);
+
+    assert_non_null(strstr(refused(SHAPE("{utilization: 5}, {utilization: 5}"), &why), "rising utilizations"));
+    assert_non_null(strstr(refused(SHAPE("{score: 11}"), &why), "scores from 0 to 10"));
+}
+
 static void misspelled_keys_are_named(UNUSED void **state)
 {
     static const char *const rows[][2] = {
@@ -225,6 +241,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_not_honoured_is_refused),  cmocka_unit_test(profiles_choose_plugins),
         cmocka_unit_test(points_change_only_their_plugins), cmocka_unit_test(only_listed_resources_are_scored),
+        cmocka_unit_test(profiles_decide_differently),      cmocka_unit_test(a_shape_gives_the_scores_of_storage),
         cmocka_unit_test(profiles_decide_differently),      cmocka_unit_test(misspelled_keys_are_named),
     };
     return RUN_TESTS(tests);

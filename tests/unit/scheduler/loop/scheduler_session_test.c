@@ -830,10 +830,16 @@ static void the_configuration_of_chosen_requests_is_copied(void **state)
              "'requests':[{'name':'r','firstAvailable':[{'name':'two','deviceClassName':'gpu','count':2},{'name':'one',"
              "'deviceClassName':'gpu'}]}],"
              "'config':[{'requests':['r/two']," OPAQUE("2") "},{'requests':['r']," OPAQUE("3") "},{" OPAQUE("4") "}]");
-    assert_has(
-        w.f, CLAIM("a"),
-        "'config':[{'source':'FromClass','requests':['r/one']," OPAQUE(
-            "1") "},{'source':'FromClaim','requests':['r']," OPAQUE("3") "},{'source':'FromClaim'," OPAQUE("4") "}]");
+    assert_has(w.f, CLAIM("a"),
+               "'config':[{'source':'FromClass'," OPAQUE("1") "},{'source':'FromClaim'," OPAQUE(
+                   "3") "},{'source':'FromClaim'," OPAQUE("4") "}]");
+
+    add_slice(w.f, "t", "q", 1, "'nodeName':'n1','devices':[{'name':'e'},{'name':'f'}]");
+    add_user(w.f, "b",
+             "'requests':[{'name':'r','exactly':{'deviceClassName':'gpu'}},{'name':'s','exactly':{'deviceClassName':'"
+             "gpu'}}],"
+             "'config':[{'requests':['s']," OPAQUE("2") "}]");
+    assert_has(w.f, CLAIM("b"), "{'source':'FromClass'," OPAQUE("1") "},{'source':'FromClaim','requests':['s'],");
     stop(&w);
 }
 
@@ -886,6 +892,75 @@ static void a_tainted_device_needs_a_toleration(void **state)
     assert_has(w.f, CLAIM("a"), "'device':'d','tolerations':[{'key':'k'");
     add_slice(w.f, "noted", "q", 1, "'nodeName':'n1','devices':[{'name':'e','taints':[{'key':'k','effect':'None'}]}]");
     assert_has(w.f, CLAIM("other"), "'device':'e'");
+    stop(&w);
+}
+
+static void add_rule(struct fixture *f, const char *name, const char *selector, const char *effect)
+{
+    make(f, "POST " DRA "/devicetaintrules", "{'metadata':{'name':'%s'},'spec':{%s'taint':{'key':'%s','effect':'%s'}}}",
+         name, selector, name, effect);
+    direct_run_ms(&f->d, 100);
+}
+
+static void a_rule_taints_the_devices_that_it_selects(void **state)
+{
+    struct world w;
+    begin_devices(&w, state, "");
+    add_rule(w.f, "none", "", "NoSchedule");
+    add_rule(w.f, "note", "'deviceSelector':{},", "None");
+    add_rule(w.f, "other", "'deviceSelector':{'driver':'b.com'},", "NoSchedule");
+    add_rule(w.f, "one", "'deviceSelector':{'pool':'p','device':'d'},", "NoExecute");
+    add_slice(w.f, "s", "p", 1, "'nodeName':'n1','devices':[{'name':'d'},{'name':'e'},{'name':'f'}]");
+    add_user(w.f, "a", WANTS(""));
+    assert_has(w.f, CLAIM("a"), "'device':'e'");
+
+    add_rule(w.f, "all", "'deviceSelector':{},", "NoSchedule");
+    add_user(w.f, "b", WANTS(""));
+    assert_has(w.f, PODS "/b", "2 cannot allocate all claims");
+    add_user(w.f, "c", WANTS(",'tolerations':[{'key':'all','operator':'Exists'}]"));
+    assert_has(w.f, CLAIM("c"), "'device':'f'");
+
+    make(w.f, "DELETE " DRA "/devicetaintrules/all", "%s", "");
+    make(w.f, "PATCH " DRA "/devicetaintrules/one", "{'spec':{'taint':{'effect':'None'}}}");
+    assert_has(w.f, CLAIM("b"), "'device':'d'");
+    stop(&w);
+}
+
+static void devices_are_allocated_while_rules_are_not_served(void **state)
+{
+    struct world w;
+    begin(&w, state, "none");
+    registry_serve_up_to(w.f->api->registry, 36);
+    make(w.f, "POST " DRA "/deviceclasses", "{'metadata':{'name':'gpu'}}");
+    start(&w);
+    add_slice(w.f, "s", "p", 1, "'nodeName':'n1','devices':[{'name':'d'},{'name':'e'},{'name':'f'}]");
+    add_user(w.f, "a", WANTS(""));
+    assert_has(w.f, CLAIM("a"), "'device':'d'");
+
+    registry_serve_up_to(w.f->api->registry, 37);
+    add_rule(w.f, "one", "'deviceSelector':{'device':'e'},", "NoSchedule");
+    direct_run_ms(&w.f->d, 8000);
+    add_user(w.f, "b", WANTS(""));
+    assert_has(w.f, CLAIM("b"), "'device':'f'");
+    stop(&w);
+}
+
+static void all_includes_a_device_that_is_full(void **state)
+{
+#define SHARED(name, rate)                                                                                             \
+    "{'name':'" name "','allowMultipleAllocations':true,'capacity':{'rate':{'value':'" rate "'}}}"
+#define RATE(amount) ",'capacity':{'requests':{'rate':'" amount "'}}"
+    struct world w;
+    begin_devices(&w, state, "");
+    add_slice(w.f, "s", "p", 1,
+              "'nodeName':'n1','devices':[" SHARED("d", "8") "," SHARED("e", "8") "," SHARED("f", "1") "]");
+    add_user(w.f, "a", WANTS(RATE("6")));
+    assert_has(w.f, CLAIM("a"), "'device':'d'");
+    add_user(w.f, "much", WANTS(",'allocationMode':'All'" RATE("4")));
+    assert_has(w.f, PODS "/much", "2 cannot allocate all claims");
+    add_user(w.f, "little", WANTS(",'allocationMode':'All'" RATE("2")));
+    assert_has(w.f, CLAIM("little"), "'device':'d'");
+    assert_text(w.f, CLAIM("little"), "'device':'f'", false);
     stop(&w);
 }
 
@@ -1493,6 +1568,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_configuration_of_chosen_requests_is_copied, setup, teardown),
         cmocka_unit_test_setup_teardown(an_allocation_reaches_as_far_as_its_devices, setup, teardown),
         cmocka_unit_test_setup_teardown(incomplete_and_invalid_pools_give_no_devices, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_rule_taints_the_devices_that_it_selects, setup, teardown),
+        cmocka_unit_test_setup_teardown(devices_are_allocated_while_rules_are_not_served, setup, teardown),
+        cmocka_unit_test_setup_teardown(all_includes_a_device_that_is_full, setup, teardown),
         cmocka_unit_test_setup_teardown(a_tainted_device_needs_a_toleration, setup, teardown),
         cmocka_unit_test_setup_teardown(a_device_that_does_not_become_ready_is_given_back, setup, teardown),
         cmocka_unit_test_setup_teardown(a_claim_has_at_most_256_consumers, setup, teardown),

@@ -154,6 +154,10 @@ static void pod_release(struct pod *p)
 #define LIMIT(NODE, COUNT)                                                                                             \
     "{'kind':'CSINode','metadata':{'name':'" NODE                                                                      \
     "'},'spec':{'drivers':[{'name':'example.com/disk','allocatable':{'count':" COUNT "}}]}}"
+#define REQUIRED                                                                                                       \
+    "{'kind':'CSIDriver','metadata':{'name':'example.com/disk'},'spec':{'preventPodSchedulingIfMissing':true}}"
+#define INSTALLED(NODE, DRIVER)                                                                                        \
+    "{'kind':'CSINode','metadata':{'name':'" NODE "'},'spec':{'drivers':[{'name':'" DRIVER "'}]}}"
 #define BOUND(NAME) CLAIM_WITH(NAME, "1Gi", "", ",'volumeName':'v'", "Bound")
 #define ZONED(LABEL, ZONES)                                                                                            \
     "{'metadata':{'name':'v','labels':{'" LABEL "/zone':'" ZONES "'}},'spec':{'capacity':{'storage':'1Gi'}}}"
@@ -194,6 +198,26 @@ static const struct row {
       ROOM("n3", "'capacity':'9Gi','maximumVolumeSize':'1Gi'")},
      USES("a"),
      "n2"},
+    {{CLAIM("a", "2Gi"), MADE, TRACKS, ROOM("n1", "'capacity':'4Gi'"), ROOM("n2", "'capacity':'5Gi'"),
+      ROOM("n3", "'capacity':'9Gi','maximumVolumeSize':'2Gi'")},
+     USES("a"),
+     "n3"},
+    {{CLAIM("a", "2Gi"), MADE, TRACKS, ROOM("n1", "'capacity':'9Gi'"), ROOM("n2", "'capacity':'5Gi'"),
+      ROOM("n3", "'maximumVolumeSize':'99Gi'")},
+     USES("a"),
+     "n1"},
+    {{CLAIM("a", "2Gi"), LOCAL, VOLUME("u", "2Gi", "n1"), VOLUME("v", "3Gi", "n2"), VOLUME("w", "4Gi", "n3")},
+     USES("a"),
+     "n3"},
+    /* A driver that must be on the node. */
+    {{CLAIM("a", "1Gi"), MADE, REQUIRED},
+     USES("a"),
+     "0/3 nodes are available: 3 example.com/disk CSI driver is not installed on the node. preemption: 0/3 nodes are "
+     "available: 3 No preemption victims found for incoming pod."},
+    {{CLAIM("a", "1Gi"), MADE, REQUIRED, INSTALLED("n1", "example.com/other"), INSTALLED("n3", "example.com/disk")},
+     USES("a"),
+     "n3"},
+    {{CLAIM("a", "1Gi"), LOCAL, REQUIRED, VOLUME("v", "1Gi", "n2")}, USES("a"), "n2"},
     /* Limits of the number of volumes. */
     {{CLAIM("a", "1Gi"), CLAIM("b", "1Gi"), MADE, LIMIT("n1", "1"), LIMIT("n2", "0"), LIMIT("n3", "2")},
      USES("a") "," USES("b"),
