@@ -411,6 +411,8 @@ static int64_t replicas_for_total(struct total *m)
     const double ratio = (double)m->value / (double)m->aim;
     if (m->per_pod)
         return t->existing > 0 && is_near(t, ratio / (double)t->existing) ? t->existing : round_up(ratio);
+    if (t->replicas == 0)
+        return round_up(ratio);
     if (is_near(t, ratio))
         return t->replicas;
     view_matching(t->view, "pods", t->namespace, t->selector, count_ready, m);
@@ -430,7 +432,7 @@ static void fail_total(const struct total *m, const char *why, struct autoscaler
         ret->message = arena_printf(arena, "unable to get external metric %s/%s/%s: %s", namespace, name,
                                     autoscaler_selector_text(arena, json_at(m->source, "metric.selector")), why);
     else
-        ret->message = arena_printf(arena, "unable to get metric %s: %.*s on %s %.*s/%s", name,
+        ret->message = arena_printf(arena, "unable to get metric %s on %.*s %s/%.*s: %s", name,
                                     SLICE_ARGS(json_string_at(m->source, "describedObject.kind")), namespace,
                                     SLICE_ARGS(json_string_at(m->source, "describedObject.name")), why);
 }

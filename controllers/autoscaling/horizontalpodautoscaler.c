@@ -1,5 +1,5 @@
 /* The horizontalpodautoscaler controller scales workloads by their metrics. It decides every 15 s, when the
- * last of its metrics has been read. It keeps no state: recent recommendations and changes are in the object's annotations, so that a new
+ * last of its metrics has been read, and in an early round after its spec has changed. It keeps no state: recent recommendations and changes are in the object's annotations, so that a new
  * leader continues from them. They are written together with the status. */
 #include "common/base.h"
 
@@ -13,6 +13,8 @@
 
 #define RESOURCE "horizontalpodautoscalers.autoscaling"
 #define COMPONENT "horizontal-pod-autoscaler"
+#define BELOW_LEAST "Current number of replicas below Spec.MinReplicas"
+#define AT_ZERO "ScaledToZero"
 #define WANTED "keelson.io/recommendations"
 #define CHANGED "keelson.io/replica-changes"
 
@@ -28,6 +30,7 @@ struct autoscaler {
     struct selector own_selector; /* parsed from a custom resource's Scale */
     const struct selector *selector;
     struct autoscaler_pace pace;
+    const char *rescale; /* why the target gets `status.desiredReplicas`; NULL: it stays */
 };
 
 /* --- status and events --- */
@@ -65,7 +68,7 @@ static void write_status(struct autoscaler *a)
     json_set(d, json_ensure_object(d, body, "metadata"), "annotations", a->annotations);
     plan_update(a->plan, RESOURCE, json_string_at(a->tree, "metadata.namespace"),
                 json_string_at(a->tree, "metadata.name"), "status", body);
-    plan_waits(a->plan); /* the status is written after the actions that it reports */
+    plan_waits(a->plan); /* for the actions that it reports */
 }
 
 /* --- the scale target --- */
@@ -207,10 +210,28 @@ static struct autoscaler_target metric_target(const struct autoscaler *a)
                                       .behavior = json_get(a->spec, "behavior")};
 }
 
-/* An autoscaler whose target has no replicas is disabled, and reads nothing. */
+static bool has_scaled_to_zero(const struct autoscaler *a)
+{
+    return slice_is(json_string_at(condition_find(json_get(a->tree, "status"), AT_ZERO), "status"), "True");
+}
+
+/* Only these metrics have values without pods. */
+static bool can_measure_at_zero(const struct autoscaler *a)
+{
+    const struct json *metrics = json_get(a->spec, "metrics");
+    return json_find(metrics, "type", SLICE("Object")) != NULL || json_find(metrics, "type", SLICE("External")) != NULL;
+}
+
+/* A target that someone else has scaled to zero stays there. */
+static bool is_disabled(const struct autoscaler *a)
+{
+    const bool can_return = json_int_at(a->spec, "minReplicas", 1) != 0 || can_measure_at_zero(a);
+    return a->pace.replicas == 0 && !(has_scaled_to_zero(a) && can_return);
+}
+
 static void each_path(const struct autoscaler *a, autoscaler_path_fn *each, void *arg)
 {
-    if (a->selector == NULL || a->pace.replicas == 0)
+    if (a->selector == NULL || is_disabled(a))
         return;
     const struct autoscaler_target target = metric_target(a);
     for (struct json_iterator i = json_iterate(json_get(a->spec, "metrics")); json_next(&i);) {
@@ -256,12 +277,28 @@ struct waking {
     struct controller_adder adder;
 };
 
+/* An early round must not quicken the pace of the others. */
+static bool is_due(const struct view *v, const struct object *o)
+{
+    if (!v->is_early_round)
+        return true;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    const struct json *tree = object_tree(o, d);
+    return json_int_at(tree, "status.observedGeneration", 0) != json_int_at(tree, "metadata.generation", 0);
+}
+
+static void reading_keys(const struct view *v, struct object *o, controller_add_fn *add, void *arg)
+{
+    if (is_due(v, o))
+        add(arg, slice_str(o->key));
+}
+
 static void add_unless_it_reads(void *arg, struct object *o)
 {
     struct waking *w = arg;
     bool reads = false;
     visit_paths(&(struct path_visitor){w->view, note_path, &reads}, o);
-    if (!reads)
+    if (!reads && is_due(w->view, o))
         controller_add_key(&w->adder, o);
 }
 
@@ -274,7 +311,7 @@ static void measured_keys(const struct view *v, struct object *o, controller_add
 
 static const struct controller_watch autoscaler_watches[] = {
     {.resource = "pods.metrics.k8s.io", .keys = measured_keys, .spare = true},
-    {.resource = AUTOSCALER_READINGS, .spare = true},
+    {.resource = AUTOSCALER_READINGS, .keys = reading_keys, .spare = true},
     {.resource = AUTOSCALER_SCALES, .keys = controller_no_keys, .spare = true},
     {.resource = RESOURCE, .keys = controller_no_keys},
     {.resource = "pods", .keys = controller_no_keys},
@@ -415,14 +452,29 @@ static bool want(struct autoscaler *a, struct recommendations *w)
 
 /* --- the step --- */
 
+static void set_at_zero(struct autoscaler *a, bool is)
+{
+    if (is)
+        set(a, AT_ZERO, true, AT_ZERO, "the HPA controller scaled the workload to zero");
+    else
+        set(a, AT_ZERO, false, "NotScaledToZero", "the HPA controller did not scale the workload to zero");
+}
+
+static bool was_refused(const struct autoscaler *a)
+{
+    const struct json *stored = condition_find(json_get(a->tree, "status"), "AbleToScale");
+    return slice_is(json_string_at(stored, "reason"), "FailedUpdateScale");
+}
+
 /* A failed action holds back the status, so the refusal gets a plan of its own. The next plan scales again. */
 static bool report_refusal(struct autoscaler *a)
 {
     const struct slice why = last_failure(a->view, "PATCH");
-    const struct json *stored = condition_find(json_get(a->tree, "status"), "AbleToScale");
-    if (why.size == 0 || slice_is(json_string_at(stored, "reason"), "FailedUpdateScale"))
+    if (why.size == 0 || was_refused(a))
         return false;
 
+    if (a->pace.replicas > 0 && has_scaled_to_zero(a))
+        set_at_zero(a, false);
     set(a, "AbleToScale", false, "FailedUpdateScale",
         arena_printf(&a->plan->arena, "the HPA controller was unable to update the target scale: %.*s",
                      SLICE_ARGS(why)));
@@ -435,16 +487,24 @@ static int64_t scale(struct autoscaler *a, int64_t replicas, const char *reason)
     if (report_refusal(a))
         return -1;
 
-    struct arena *arena = &a->plan->arena;
-    char *text = arena_printf(arena, "New size: %" PRId64 "; reason: %s", replicas, reason);
-    plan_scale(a->plan, a->resource, a->target, replicas);
-    plan_told(a->plan, &(struct plan_told){a->tree, COMPONENT, "SuccessfulRescale", text, false, "FailedRescale",
-                                           arena_printf(arena, "%s; error: ", text)});
+    a->rescale = reason;
     set(a, "AbleToScale", true, "SucceededRescale",
-        arena_printf(arena, "the HPA controller was able to update the target scale to %" PRId64, replicas));
+        arena_printf(&a->plan->arena, "the HPA controller was able to update the target scale to %" PRId64, replicas));
+    set_at_zero(a, replicas == 0 && can_measure_at_zero(a));
     json_set_time(a->plan->doc, a->status, "lastScaleTime", a->view->wall_us);
     autoscaler_moved(&a->pace, replicas);
     return replicas;
+}
+
+static void write_scale(struct autoscaler *a)
+{
+    struct arena *arena = &a->plan->arena;
+    const int64_t replicas = json_int_at(a->status, "desiredReplicas", 0);
+    char *text = arena_printf(arena, "New size: %" PRId64 "; reason: %s", replicas, a->rescale);
+    plan_scale(a->plan, a->resource, a->target, replicas);
+    plan_waits(a->plan);
+    plan_told(a->plan, &(struct plan_told){a->tree, COMPONENT, "SuccessfulRescale", text, false, "FailedRescale",
+                                           arena_printf(arena, "%s; error: ", text)});
 }
 
 static int64_t follow(struct autoscaler *a, const struct recommendations *w)
@@ -454,8 +514,11 @@ static int64_t follow(struct autoscaler *a, const struct recommendations *w)
     autoscaler_move(&a->pace, w->most.replicas, &step);
     set(a, "AbleToScale", true, step.able_reason, step.able_message);
     set(a, "ScalingLimited", step.limited, step.limited_reason, step.limited_message);
+    step.replicas = MAX(step.replicas, a->pace.least); /* from zero, no policy keeps it below a raised minimum */
     if (step.replicas == now)
         return now;
+    if (now == 0 && w->most.replicas <= 0)
+        return scale(a, step.replicas, BELOW_LEAST);
     return scale(a, step.replicas,
                  step.replicas < now ? "All metrics below target"
                                      : arena_printf(&a->plan->arena, "%s above target", w->most.name));
@@ -465,18 +528,17 @@ static int64_t follow(struct autoscaler *a, const struct recommendations *w)
 static int64_t decide(struct autoscaler *a, struct recommendations *w)
 {
     const struct autoscaler_pace *p = &a->pace;
-    if (p->replicas == 0 && p->least != 0) {
+    if (is_disabled(a)) {
         set(a, "ScalingActive", false, "ScalingDisabled",
             "scaling is disabled since the replica count of the target is zero");
         a->pace.wanted.count = 0; /* or the last recommendation would still hold when the target returns */
         return 0;
     }
-    if (p->replicas >= p->least && p->replicas <= p->most)
+    if (p->replicas == 0 || (p->replicas >= p->least && p->replicas <= p->most))
         return want(a, w) ? follow(a, w) : -1;
     bool above = p->replicas > p->most;
     return scale(a, above ? p->most : p->least,
-                 above ? "Current number of replicas above Spec.MaxReplicas"
-                       : "Current number of replicas below Spec.MinReplicas");
+                 above ? "Current number of replicas above Spec.MaxReplicas" : BELOW_LEAST);
 }
 
 static void read_notes(const struct autoscaler *a, const char *annotation, struct autoscaler_notes *ret)
@@ -512,10 +574,18 @@ static void evaluate(struct autoscaler *a)
         if (replicas >= 0)
             json_set_int(d, a->status, "desiredReplicas", replicas);
         json_set(d, a->status, "currentMetrics", json_size(w.statuses) > 0 ? w.statuses : json_new_null(d));
+        condition_observe(d, a->status, a->object);
         note(a, WANTED, &a->pace.wanted);
         note(a, CHANGED, &a->pace.changed);
     }
+
+    /* A target would stay at zero if the condition were lost after its scale. */
+    const bool status_first = json_int_at(a->status, "desiredReplicas", 0) == 0 && !was_refused(a);
+    if (a->rescale != NULL && !status_first)
+        write_scale(a);
     write_status(a);
+    if (a->rescale != NULL && status_first)
+        write_scale(a);
 }
 
 static void autoscaler_reconcile(const struct view *v, struct slice key, struct plan *plan)

@@ -27,6 +27,7 @@ struct poll {
     struct timer timer;
     struct poll_list lists[POLL_LISTS_MAX];
     size_t requesting;
+    bool is_early;
     struct poll_request *wanted; /* the requests of this round */
     size_t wanted_count, wanted_capacity, begun;
     struct map open; /* owner → the number of its requests that have not ended */
@@ -182,10 +183,21 @@ void poll_begin(struct poll *p)
         begin_next(p, &p->lists[i]);
 }
 
+void poll_begin_early(struct poll *p)
+{
+    p->is_early = true;
+    poll_begin(p);
+}
+
+bool poll_is_early(const struct poll *p) { return p->is_early; }
+
+bool poll_is_busy(const struct poll *p) { return p->requesting > 0; }
+
 static void ask(struct timer *t)
 {
     struct poll *p = container_of(t, struct poll, timer);
     loop_timer_start(&p->env->loop, &p->timer, p->options.every_ms);
+    p->is_early = false; /* an early round in progress becomes this one */
     poll_begin(p);
 }
 

@@ -30,7 +30,10 @@ struct poll_options {
  * With an `owner`, the response is cached at once, so that a slow one delays no other owner. Its key is "OWNER PATH", and
  * it has either "items" or "error". It is dropped when the next round begins. One poll has only one sort of requests. */
 void poll_add(struct poll *p, const char *path, const char *owner);
-void poll_begin(struct poll *p); /* does nothing while a round is in progress */
+void poll_begin(struct poll *p);          /* does nothing while a round is in progress */
+void poll_begin_early(struct poll *p);    /* the same, besides the rounds by the clock */
+bool poll_is_early(const struct poll *p); /* whether the latest round is such a one */
+bool poll_is_busy(const struct poll *p);
 
 struct poll *poll_new(struct env *env, struct kube_client *client, const struct poll_options *o);
 struct cache *poll_cache(struct poll *p); /* read-only */

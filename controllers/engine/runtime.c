@@ -38,6 +38,10 @@
 #include <stdlib.h>
 
 #define API_SERVICES "apiservices.apiregistration.k8s.io"
+#define AUTOSCALERS "horizontalpodautoscalers.autoscaling"
+#define EARLY_ROUND_MS 200 /* after an autoscaler's change, so that its target and siblings are there too */
+#define EARLY_GAP_MS 1000 /* between two early rounds, and EARLY_EACH_MS more for each autoscaler: a round reads for all */
+#define EARLY_EACH_MS 10
 #define JOBS_MAX 128      /* plans of one controller under way at once; one namespace gets half */
 #define RESYNC_MS 600000  /* between two looks at every object */
 /* A key whose reconcile took so long rests: for forty times as long while that is less than anybody feels, and for ten
@@ -174,7 +178,8 @@ struct controller_runtime {
     unsigned jumps; /* of its clock, at the last resync */
     int64_t offset_ms; /* of the wall clock at its last reading */
     bool has_stepped;  /* since the last tick */
-    struct timer resync, begin, extras_look, tick;
+    struct timer resync, begin, extras_look, tick, early_round;
+    uint64_t early_round_ms; /* when the next one may begin */
     uint64_t filling_since_ms; /* when `filling` last rose from 0 */
     uint64_t extras_look_ms; /* not before */
     size_t begun; /* resources whose caches have begun to fill */
@@ -348,6 +353,31 @@ static bool begins_deletion(const struct object *old, const struct object *new)
     return new != NULL && new->deleting && (old == NULL || !old->deleting || strcmp(old->uid, new->uid) != 0);
 }
 
+/* Reads the metrics before their period is over, so that a new or changed autoscaler acts at once. */
+static void begin_early_round(struct timer *t)
+{
+    struct controller_runtime *r = container_of(t, struct controller_runtime, early_round);
+    struct poll *first = r->polls[resource_index(AUTOSCALER_SCALES)];
+    bool is_busy = first == NULL;
+    for (size_t i = 0; i < resource_count(); i++)
+        is_busy |= r->polls[i] != NULL && poll_is_busy(r->polls[i]);
+    if (is_busy) {
+        loop_timer_start(&r->env->loop, t, EARLY_ROUND_MS);
+        return;
+    }
+
+    const size_t autoscalers = view_cache(&r->view, AUTOSCALERS)->objects.size;
+    r->early_round_ms = clock_monotonic_ms(&r->env->clock) + EARLY_GAP_MS + EARLY_EACH_MS * autoscalers;
+    poll_begin_early(first);
+}
+
+static void begin_early_round_soon(struct controller_runtime *r)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&r->env->clock);
+    r->early_round_ms = r->early_round_ms > now_ms ? r->early_round_ms : now_ms + EARLY_ROUND_MS;
+    loop_timer_start(&r->env->loop, &r->early_round, r->early_round_ms - now_ms);
+}
+
 static void changed(void *arg, struct object *old, struct object *new)
 {
     struct watched *w = arg;
@@ -371,6 +401,8 @@ static void changed(void *arg, struct object *old, struct object *new)
         defined->is_custom = true; /* discovery was ahead of this cache */
     if (is_definition || strcmp(w->resource->name, API_SERVICES) == 0)
         resource_discovery_refresh(r->discovery);
+    if (new != NULL && strcmp(w->resource->name, AUTOSCALERS) == 0 && (old == NULL || moved || controller_on_generation(old, new)))
+        begin_early_round_soon(r);
     if (begins_deletion(old, new) && strcmp(w->resource->name, "namespaces") == 0)
         resource_discovery_cover(r->discovery, new->name); /* the watch of the CRDs may lag behind this one */
     for (size_t n = 0; n < w->count; n++) {
@@ -432,6 +464,8 @@ static void polled(void *arg, const char *owner)
 {
     const struct watched *w = arg;
     struct object *o = owner == NULL ? NULL : view_get(&w->runtime->view, w->resource->seen->needed_for, slice_str(owner));
+    const struct poll *first = w->runtime->polls[resource_index(AUTOSCALER_SCALES)];
+    w->runtime->view.is_early_round = first != NULL && poll_is_early(first);
     for (size_t n = 0; n < w->count && (owner == NULL || o != NULL); n++)
         if (w->interests[n].runner->started)
             tell(w->runtime, &w->interests[n], w->resource, o);
@@ -1049,6 +1083,7 @@ struct controller_runtime *controller_runtime_new(struct env *env, const struct 
     timer_init(&r->tick, tick);
     loop_timer_start(&env->loop, &r->tick, 0);
     timer_init(&r->resync, resync);
+    timer_init(&r->early_round, begin_early_round);
     timer_init(&r->extras_look, look_for_extras);
     deferred_init(&r->closed_turn, runtime_free);
     for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++) {
@@ -1107,6 +1142,7 @@ void controller_runtime_close(struct controller_runtime *r, void (*closed)(void 
 {
     closing_begin(&r->close, closed, arg);
     loop_timer_stop(&r->env->loop, &r->resync);
+    loop_timer_stop(&r->env->loop, &r->early_round);
     loop_timer_stop(&r->env->loop, &r->begin);
     loop_timer_stop(&r->env->loop, &r->tick);
     loop_timer_stop(&r->env->loop, &r->extras_look);

@@ -42,6 +42,9 @@ bool controller_never(const struct object *old, const struct object *new);
 /* For a watch to which also matters that an object begins to terminate. */
 bool controller_on_deletion(const struct object *old, const struct object *new);
 
+/* For a watch to which only matters that the spec changes. */
+bool controller_on_generation(const struct object *old, const struct object *new);
+
 /* Adds the key of each object that a look through a cache calls it with; `adder` is a struct controller_adder. */
 struct controller_adder {
     controller_add_fn *add;

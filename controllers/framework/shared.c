@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/encoding/json_scan.h"
 #include "common/kube/fields.h"
 #include "common/saturate.h"
 #include "controllers/framework/resource.h"
@@ -35,6 +36,19 @@ bool controller_never(const struct object *old, const struct object *new)
 bool controller_on_deletion(const struct object *old, const struct object *new)
 {
     return old->deleting != new->deleting;
+}
+
+static struct slice generation_text(const struct object *o)
+{
+    static const char *const path[] = {"metadata.generation"};
+    struct slice text = {};
+    (void)json_pick(bytes_slice(o->json), path, 1, &text, NULL); /* the cache has checked it */
+    return text;
+}
+
+bool controller_on_generation(const struct object *old, const struct object *new)
+{
+    return !slice_equal(generation_text(old), generation_text(new));
 }
 
 void controller_add_key(void *adder, struct object *o)

@@ -27,8 +27,9 @@ struct view {
      * deletion, or NULL. `ret_version` gets the deletion's version. The function is NULL if the caches are current. */
     const char *(*lags_behind)(const struct view *v, const struct object *owner, uint64_t *ret_version);
     enum { RESOURCES_CURRENT, RESOURCES_OUTDATED, RESOURCES_UNKNOWN } resources_state; /* outdated: discovery is due */
-    bool discovering; /* `owning` is incomplete, because discovered resources are still loading */
-    int64_t wall_us;  /* by the timeline's clock */
+    bool discovering;    /* `owning` is incomplete, because discovered resources are still loading */
+    bool is_early_round; /* the polls were begun for new and changed autoscalers, and not by the clock */
+    int64_t wall_us;     /* by the timeline's clock */
     struct timeline *timeline;
     struct slice failures;                         /* errors of the last plan for this key, one a line; empty: none */
     struct slice root_ca;                          /* PEM of the API servers' CA; empty: not given */

@@ -641,6 +641,79 @@ static void custom_metrics(void **state)
     }
 }
 
+#define AT_ZERO "'conditions':[{'type':'ScaledToZero','status':'True'}]"
+
+static const struct zero_case {
+    int replicas, least;
+    const char *metrics, *value, *status, *failures;
+    const char *plan; /* its writes in order: S is the status, and a digit the scale */
+    const char *has;
+} zero_cases[] = {
+    {2, 0, EXTERNAL(IN_ALL), "0", "", "", "S0", "'type':'ScaledToZero','status':'True'"},
+    {2, 1, EXTERNAL(IN_ALL), "0", "", "", "1S", "NotScaledToZero"},
+    {0, 0, EXTERNAL(IN_ALL), "0", AT_ZERO, "", "S", "'type':'ScaledToZero','status':'True'"},
+    {0, 0, EXTERNAL(IN_ALL), "10", AT_ZERO, "", "1S", "NotScaledToZero"},
+    {0, 0, EXTERNAL(PER_POD), "25", AT_ZERO, "", "3S", "'observedGeneration':4"},
+    {0, 0, CPU_HALF "," EXTERNAL(IN_ALL), "25", AT_ZERO, "", "3S", "NotScaledToZero"},
+    {0, 6, EXTERNAL(IN_ALL), "0", AT_ZERO, "", "6S", "NotScaledToZero"},
+    {0, 0, EXTERNAL(IN_ALL), "25", "", "", "S", "ScalingDisabled"},
+    {2, 0, EXTERNAL(IN_ALL), "0", AT_ZERO, "PATCH /x: 403 no", "S", "NotScaledToZero"},
+};
+
+static void respond_quietly(void *arg, const char *path, const char *autoscaler)
+{
+    struct serving *s = arg;
+    fake_view_add(s->view, AUTOSCALER_READINGS, "{\"metadata\":{\"name\":\"%s %s\"},\"items\":[{\"value\":\"%s\"}]}",
+                  autoscaler, path, s->response);
+}
+
+static void scales_to_and_from_zero(void **state)
+{
+    for (const struct zero_case *c = zero_cases; c < zero_cases + ARRAY_LEN(zero_cases); c++) {
+        SCOPED(arena_clear) struct arena arena = {};
+        SCOPED(buf_release) struct buf writes = {}, told = {};
+        (void)teardown(state);
+        (void)setup(state);
+        struct fake_view *v = *state;
+        v->view.failures = slice_str(c->failures);
+        add_deployment(v, c->replicas);
+        add_pods(v, c->replicas > 0 ? "rr" : "", 0);
+        const char *autoscaler = arena_printf(
+            &arena,
+            "{'metadata':{'name':'h','namespace':'ns','generation':4},'spec':{'scaleTargetRef':{'apiVersion':'apps/v1',"
+            "'kind':'Deployment','name':'web'},'minReplicas':%d,'maxReplicas':10,'metrics':[%s],"
+            "'behavior':{'scaleDown':{'stabilizationWindowSeconds':0}}},'status':{%s}}",
+            c->least, c->metrics, c->status);
+        fake_view_add(v, HPA, "%s", with_quotes(&arena, autoscaler, '\'', '"'));
+        autoscaler_readings(&v->view, respond_quietly, &(struct serving){.view = v, .response = c->value});
+
+        struct plan *p = fake_view_reconcile(v, &controller_horizontalpodautoscaler, "ns/h");
+        for (const struct plan_action *a = p->actions; a < p->actions + p->count; a++) {
+            if (a->kind != PLAN_EVENT)
+                buf_append_char(&writes,
+                                a->kind == PLAN_UPDATE ? 'S' : (char)('0' + json_int_at(a->body, "spec.replicas", 9)));
+            json_print(a->body, &told);
+        }
+        plan_free(p);
+        if (!slice_is(buf_slice(&writes), c->plan) || strstr(told.data, with_quotes(&arena, c->has, '\'', '"')) == NULL)
+            fail_msg("case %td plans %s: %s", c - zero_cases, writes.data, told.data);
+    }
+}
+
+static void an_early_round_is_only_for_changed_autoscalers(void **state)
+{
+    struct fake_view *v = *state;
+    SCOPED(buf_release) struct buf keys = {};
+    for (int observed = 1; observed <= 2; observed++)
+        fake_view_add(v, HPA,
+                      "{\"metadata\":{\"name\":\"h%d\",\"namespace\":\"ns\",\"generation\":2},"
+                      "\"status\":{\"observedGeneration\":%d}}",
+                      observed, observed);
+    v->view.is_early_round = true;
+    fake_view_keys(v, &controller_horizontalpodautoscaler, "pods.metrics.k8s.io", NULL, &keys);
+    assert_string_equal(keys.data, "ns/h1 ");
+}
+
 /* 100m are used of the pod's 50m. Its container has no request. */
 static void the_pods_own_request_counts(void **state)
 {
@@ -679,6 +752,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_request_of_zero_gives_no_utilization, setup, teardown),
         cmocka_unit_test_setup_teardown(memory_is_shown_in_binary_units, setup, teardown),
         cmocka_unit_test_setup_teardown(rests, setup, teardown),
+        cmocka_unit_test_setup_teardown(scales_to_and_from_zero, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_early_round_is_only_for_changed_autoscalers, setup, teardown),
         cmocka_unit_test_setup_teardown(custom_metrics, setup, teardown),
         cmocka_unit_test_setup_teardown(the_pods_own_request_counts, setup, teardown),
     };
