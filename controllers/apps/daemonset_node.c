@@ -99,6 +99,9 @@ struct slice daemonset_node_of(struct json_doc *d, const struct object *pod)
     const struct json *terms =
         json_at(object_tree(pod, d), "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution"
                                      ".nodeSelectorTerms");
-    const struct json *field = json_element(json_get(json_element(terms, 0), "matchFields"), 0);
-    return json_string(json_element(json_get(field, "values"), 0));
+    for (struct json_iterator term = json_iterate(terms); json_next(&term);)
+        for (struct json_iterator i = json_iterate(json_get(term.value, "matchFields")); json_next(&i);)
+            if (slice_is(json_string_at(i.value, "operator"), "In")) /* the only key is metadata.name */
+                return json_string(json_element(json_get(i.value, "values"), 0));
+    return (struct slice){};
 }

@@ -4,6 +4,7 @@
 
 #include "controllers/framework/controller.h"
 
-extern const struct controller controller_claim_template, controller_device_taint_eviction, controller_resource_claim;
+extern const struct controller controller_claim_template, controller_device_taint_eviction,
+    controller_device_taint_rule, controller_resource_claim;
 
 #endif

@@ -1,5 +1,5 @@
 /* The device-taint-eviction controller deletes a pod when one of its devices has a NoExecute taint that the allocation
- * does not tolerate, or no longer does. */
+ * does not tolerate, or no longer does. The taint is in the device's ResourceSlice, or in a DeviceTaintRule. */
 #include "common/base.h"
 
 #include "common/env/clock.h"
@@ -7,7 +7,9 @@
 #include "common/kube/resource_claim.h"
 #include "common/kube/taint.h"
 #include "common/saturate.h"
+#include "controllers/devices/device_taints.h"
 #include "controllers/devices/devices.h"
+#include "controllers/framework/evictions.h"
 #include "controllers/framework/pods.h"
 #include "controllers/framework/references.h"
 #include "controllers/framework/shared.h"
@@ -51,75 +53,82 @@ static void slice_keys(const struct view *v, struct object *slice, controller_ad
         view_referring(v, RESOURCE_CLAIMS, TO_POOL, pool, add_users, &(struct adding){v, {add, arg}});
 }
 
+static void rule_keys(const struct view *v, struct object *rule, controller_add_fn *add, void *arg)
+{
+    SCOPED(buf_release) struct buf evicts_from = {};
+    references_of_rule(rule, &evicts_from);
+    if (evicts_from.size > 0)
+        rule_each_in_pools(v, rule, RESOURCE_CLAIMS, add_users, &(struct adding){v, {add, arg}});
+}
+
 static const struct controller_watch eviction_watches[] = {
     {.resource = "pods", .keys = pod_keys},
     {.resource = RESOURCE_CLAIMS, .keys = claim_keys},
     {.resource = RESOURCE_SLICES, .keys = slice_keys},
+    {.resource = DEVICE_TAINT_RULES, .keys = rule_keys, .matters = controller_on_generation},
     {0},
 };
 
 struct judging {
     const struct view *view;
-    struct json_doc *doc; /* memory for the slice at hand */
     const struct object *pod;
     const struct json *result; /* the allocated device at hand */
     int64_t generation;        /* the newest of its pool */
     int64_t when_us;           /* time of the eviction; INT64_MAX: never */
+    const struct object *rule; /* one whose taint is due; NULL: none */
 };
 
-/* A toleration without a limit wins, and else the shortest one. */
-static int64_t deadline(struct judging *j, const struct json *taint, const struct object *slice)
+/* True if the taint is due. `holder` is the slice or the rule that has it. */
+static bool see_taint(struct judging *j, const struct json *taint, const struct object *holder)
 {
-    int64_t seconds = -1, since_us;
-    for (struct json_iterator i = json_iterate(json_get(j->result, "tolerations")); json_next(&i);) {
-        struct json *one = json_new_array(j->doc);
-        json_append(one, json_alias(j->doc, i.value));
-        if (taint_tolerated_by(taint, one) == NULL)
-            continue;
-        if (json_get(i.value, "tolerationSeconds") == NULL)
-            return INT64_MAX;
-        const int64_t own = MAX(json_int_at(i.value, "tolerationSeconds", 0), (int64_t)0);
-        seconds = seconds < 0 ? own : MIN(seconds, own);
-    }
-    since_us = time_parse(json_string_at(taint, "timeAdded"), &since_us) == 0 ? view_since_us(j->view, slice, since_us)
-                                                                              : view_seen_us(j->view, slice);
-    return saturate_add(since_us, saturate_us(MAX(seconds, (int64_t)0)));
+    const int64_t seconds = taint_has_effect(taint, "NoExecute") ? device_tolerated_s(j->result, taint) : -1;
+    if (seconds < 0)
+        return false;
+
+    int64_t since_us;
+    since_us = time_parse(json_string_at(taint, "timeAdded"), &since_us) == 0 ? view_since_us(j->view, holder, since_us)
+                                                                              : view_seen_us(j->view, holder);
+    const int64_t when_us = saturate_add(since_us, saturate_us(seconds));
+    j->when_us = MIN(j->when_us, when_us);
+    return when_us <= j->view->wall_us;
 }
 
-static void see_generation(void *arg, struct object *slice)
-{
-    struct judging *j = arg;
-    j->generation = MAX(j->generation, slice_generation(slice));
-}
-
-static void see_tainted(void *arg, struct object *slice)
+static void see_slice(void *arg, struct object *slice)
 {
     struct judging *j = arg;
     if (slice_generation(slice) != j->generation)
         return;
-    j->doc = json_doc_new();
+
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *device =
-        json_find(json_at(object_tree(slice, j->doc), "spec.devices"), "name", json_string_at(j->result, "device"));
+        json_find(json_at(object_tree(slice, d), "spec.devices"), "name", json_string_at(j->result, "device"));
     for (struct json_iterator i = json_iterate(json_get(device, "taints")); json_next(&i);)
-        if (taint_has_effect(i.value, "NoExecute"))
-            j->when_us = MIN(j->when_us, deadline(j, i.value, slice));
-    json_doc_free(j->doc);
+        (void)see_taint(j, i.value, slice); /* only rules count their evictions */
+}
+
+static void see_rule(void *arg, struct object *rule)
+{
+    struct judging *j = arg;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    const struct json *spec = json_get(object_tree(rule, d), "spec");
+    if (!device_rule_selects_result(spec, j->result) || !see_taint(j, json_get(spec, "taint"), rule))
+        return;
+    j->rule = rule;
+    evictions_note(j->view, rule, j->pod);
 }
 
 static void see_devices(struct judging *j, const struct json *claim)
 {
     if (!resource_claim_is_reserved_for(claim, j->pod->uid))
         return;
-    for (struct json_iterator i = json_iterate(json_at(claim, "status.allocation.devices.results")); json_next(&i);) {
-        SCOPED_TEXT char *pool = mem_printf("%.*s/%.*s", SLICE_ARGS(json_string_at(i.value, "driver")),
-                                            SLICE_ARGS(json_string_at(i.value, "pool")));
+    for (struct json_iterator i = json_iterate(json_at(claim, DEVICE_RESULTS)); json_next(&i);) {
+        SCOPED_TEXT char *pool = result_pool(i.value);
         size_t tainted = 0;
         j->result = i.value;
-        j->generation = INT64_MIN;
         view_referring(j->view, RESOURCE_SLICES, TO_TAINTED_POOL, pool, count, &tainted);
-        if (tainted > 0)
-            view_referring(j->view, RESOURCE_SLICES, TO_POOL, pool, see_generation, j);
-        view_referring(j->view, RESOURCE_SLICES, TO_TAINTED_POOL, pool, see_tainted, j);
+        j->generation = tainted > 0 ? device_pool_generation(j->view, pool) : 0;
+        view_referring(j->view, RESOURCE_SLICES, TO_TAINTED_POOL, pool, see_slice, j);
+        device_each_evicting_rule(j->view, i.value, see_rule, j);
     }
 }
 
@@ -133,13 +142,16 @@ static void eviction_reconcile(const struct view *v, struct slice key, struct pl
 {
     const struct object *pod = view_get(v, "pods", key);
     struct judging j = {.view = v, .pod = pod, .when_us = INT64_MAX};
-    if (pod == NULL || pod->deleting || pod->ended || pod->node.size == 0 || !view_is_filled(v, RESOURCE_SLICES))
+    if (pod == NULL || !pod_can_be_evicted(pod) || !view_is_filled(v, RESOURCE_SLICES))
         return;
     pod_each_resource_claim(v, pod, see_claim, &j);
     if (j.when_us > v->wall_us) {
         plan->again_ms = j.when_us == INT64_MAX ? 0 : (uint64_t)(j.when_us - v->wall_us) / 1000 + 1;
         return;
     }
+
+    if (j.rule != NULL)
+        plan_premise(plan, DEVICE_TAINT_RULES, j.rule, "spec");
     pod_plan_disruption(v, plan, pod, json_new_object(plan->doc), "DeletionByDeviceTaintManager",
                         "Device Taint manager: deleting due to NoExecute taint");
     plan_delete(plan, "pods", pod, "");

@@ -36,6 +36,24 @@ bool pod_available(const struct view *v, const struct object *pod, int64_t min_r
     return false;
 }
 
+static bool may_run_containers(const struct object *pod)
+{
+    static const char *const lists[] = {"status.initContainerStatuses", "status.containerStatuses",
+                                        "status.ephemeralContainerStatuses"};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    const struct json *tree = object_tree(pod, d);
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
+        for (struct json_iterator at = json_iterate(json_at(tree, lists[i])); json_next(&at);)
+            if (json_at(at.value, "state.terminated") == NULL && json_at(at.value, "state.waiting") == NULL)
+                return true;
+    return false;
+}
+
+bool pod_needs_volumes(const struct object *pod)
+{
+    return !pod->ended && (!pod->deleting || may_run_containers(pod));
+}
+
 bool pod_is_shut_down(const struct object *pod)
 {
     static const char *const paths[] = {"metadata.deletionGracePeriodSeconds"};

@@ -20,6 +20,9 @@ void pod_list_release(struct pod_list *l);
 bool pod_available(const struct view *v, const struct object *pod, int64_t min_ready_s, uint64_t *again_ms);
 /* True if the pod is deleted and its grace period is over, so that only finalizers keep it. */
 bool pod_is_shut_down(const struct object *pod);
+/* The opposite of Kubernetes' IsPodTerminated. A deleted pod starts no container, and if its node is dead, nothing ends it.
+ * The status may be outdated, but a node that has the volume mounted lists it in volumesInUse. */
+bool pod_needs_volumes(const struct object *pod);
 bool pod_has_labels(const struct object *pod, const struct json *labels);
 /* Does what its owner counts differ? */
 bool pod_counts_differently(const struct object *old, const struct object *new);

@@ -41,15 +41,22 @@ void references_of_pod(const struct object *o, struct buf *out)
     put(&l, TO_CLAIM, resource_claim_extended(pod));
 }
 
+char *result_pool(const struct json *result)
+{
+    return mem_printf("%.*s/%.*s", SLICE_ARGS(json_string_at(result, "driver")),
+                      SLICE_ARGS(json_string_at(result, "pool")));
+}
+
 void references_of_claim(const struct object *o, struct buf *out)
 {
     SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *status = json_get(object_tree(o, d), "status");
     for (struct json_iterator i = json_iterate(json_get(status, "reservedFor")); json_next(&i);)
         buf_printf(out, "%c%.*s\n", TO_CONSUMER, SLICE_ARGS(json_string_at(i.value, "uid")));
-    for (struct json_iterator i = json_iterate(json_at(status, "allocation.devices.results")); json_next(&i);)
-        buf_printf(out, "%c%.*s/%.*s\n", TO_POOL, SLICE_ARGS(json_string_at(i.value, "driver")),
-                   SLICE_ARGS(json_string_at(i.value, "pool")));
+    for (struct json_iterator i = json_iterate(json_at(status, "allocation.devices.results")); json_next(&i);) {
+        SCOPED_TEXT char *pool = result_pool(i.value);
+        buf_printf(out, "%c%s\n", TO_POOL, pool);
+    }
 }
 
 static struct slice text_at(const struct object *o, const char *path)
@@ -77,6 +84,31 @@ void references_of_slice(const struct object *o, struct buf *out)
     buf_printf(out, "%c%s\n", TO_POOL, pool);
     if (mentions(o, "\"NoExecute\""))
         buf_printf(out, "%c%s\n", TO_TAINTED_POOL, pool);
+}
+
+/* NULL: the rule does not name both a driver and a pool. */
+static char *rule_pool(const struct object *rule)
+{
+    const struct slice driver = json_unquoted(text_at(rule, "spec.deviceSelector.driver"));
+    const struct slice pool = json_unquoted(text_at(rule, "spec.deviceSelector.pool"));
+    return driver.size == 0 || pool.size == 0 ? NULL : mem_printf("%.*s/%.*s", SLICE_ARGS(driver), SLICE_ARGS(pool));
+}
+
+void references_of_rule(const struct object *o, struct buf *out)
+{
+    SCOPED_TEXT char *pool = rule_pool(o);
+    if (slice_is(json_unquoted(text_at(o, "spec.taint.effect")), "NoExecute"))
+        buf_printf(out, "%c%s\n", TO_TAINTED_POOL, pool != NULL ? pool : ANY_POOL);
+}
+
+void rule_each_in_pools(const struct view *v, const struct object *rule, const char *resource, cache_each_fn *each,
+                        void *arg)
+{
+    SCOPED_TEXT char *pool = rule_pool(rule);
+    if (pool != NULL)
+        view_referring(v, resource, TO_POOL, pool, each, arg);
+    else
+        view_each(v, resource, each, arg);
 }
 
 bool storage_has_attributes_class(const struct object *o) { return mentions(o, "AttributesClassName\":"); }

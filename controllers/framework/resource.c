@@ -25,7 +25,8 @@ static const struct resource_seen scales = {POLLED, .timeout_ms = 5000},
                                   readings = {POLLED, .timeout_ms = 10000, .after = "pods.metrics.k8s.io"};
 
 static const struct resource_seen late = {.late = true}, claims = {.late = true, .references = references_of_claim},
-                                  slices = {.late = true, .references = references_of_slice};
+                                  slices = {.late = true, .references = references_of_slice},
+                                  taint_rules = {.late = true, .references = references_of_rule};
 
 static const struct resource_seen storage = {.references = references_of_storage}, late_metadata = {.late = true, .metadata_only = true};
 
@@ -53,6 +54,7 @@ static const struct resource resources[] = {
     {"daemonsets.apps", "/apis/apps/v1", "daemonsets", "apps/v1", "DaemonSet", true, &selecting},
     {"deployments.apps", "/apis/apps/v1", "deployments", "apps/v1", "Deployment", true, &packed_selecting},
     {DEVICE_CLASSES, RESOURCE_API, "deviceclasses", "resource.k8s.io/v1", "DeviceClass", false, &late},
+    {DEVICE_TAINT_RULES, RESOURCE_API, "devicetaintrules", "resource.k8s.io/v1", "DeviceTaintRule", false, &taint_rules},
     {"endpoints", "/api/v1", "endpoints", "v1", "Endpoints", true, &packed},
     {"endpointslices.discovery.k8s.io", "/apis/discovery.k8s.io/v1", "endpointslices", "discovery.k8s.io/v1",
      "EndpointSlice", true, &packed},

@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "common/saturate.h"
 #include "common/table_hash.h"
+#include "controllers/framework/evictions.h"
 #include "controllers/framework/streaks.h"
 #include "controllers/framework/view.h"
 
@@ -14,6 +15,7 @@
 void timeline_release(struct timeline *t)
 {
     MAP_RELEASE_WITH(&t->streaks, mem_free);
+    evictions_release(&t->evictions);
     map_release(&t->sightings);
     map_release(&t->older_sightings);
 }
@@ -24,6 +26,7 @@ void timeline_sweep(struct timeline *t)
     t->older_sightings = t->sightings;
     t->sightings = (struct map){0};
     streaks_sweep(&t->streaks);
+    evictions_sweep(&t->evictions);
 }
 
 int64_t view_sighting_us(const struct view *v, int64_t monotonic_us)

@@ -16,7 +16,8 @@ struct timeline {
     int64_t term_us; /* when this process began to lead, by the monotonic clock */
     /* An object's uid and a future time in it, or a missing Node's name → its first sighting, by the monotonic clock. */
     struct map sightings, older_sightings;
-    struct map streaks; /* key → struct streak * (streaks.h) */
+    struct map streaks;   /* key → struct streak * (streaks.h) */
+    struct map evictions; /* by the UID of their cause (evictions.h) */
 };
 
 void timeline_release(struct timeline *t);

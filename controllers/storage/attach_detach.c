@@ -12,6 +12,7 @@
 #include "common/encoding/json_scan.h"
 #include "common/kube/attachment.h"
 #include "common/kube/fields.h"
+#include "controllers/framework/pods.h"
 #include "controllers/framework/references.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
@@ -111,29 +112,9 @@ static void node_volume_keys(const struct view *v, struct object *node, controll
     view_pods_on(v, node->name, add_volumes_of_pod, &(struct adding){{add, arg}, v});
 }
 
-static bool may_run_containers(const struct object *pod)
-{
-    static const char *const lists[] = {"status.initContainerStatuses", "status.containerStatuses",
-                                        "status.ephemeralContainerStatuses"};
-    SCOPED_DOC struct json_doc *d = json_doc_new();
-    const struct json *tree = object_tree(pod, d);
-    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
-        for (struct json_iterator at = json_iterate(json_at(tree, lists[i])); json_next(&at);)
-            if (json_at(at.value, "state.terminated") == NULL && json_at(at.value, "state.waiting") == NULL)
-                return true;
-    return false;
-}
-
-/* The rule is Kubernetes' IsPodTerminated. A deleted pod starts no container, and if its node is dead, nothing ends it.
- * The status may be outdated, but a node that has the volume mounted lists it in volumesInUse. */
-static bool needs_volumes(const struct object *pod)
-{
-    return !pod->ended && (!pod->deleting || may_run_containers(pod));
-}
-
 static bool pod_matters(const struct object *old, const struct object *new)
 {
-    return !slice_equal(old->node, new->node) || needs_volumes(old) != needs_volumes(new);
+    return !slice_equal(old->node, new->node) || pod_needs_volumes(old) != pod_needs_volumes(new);
 }
 
 static void claim_keys(const struct view *v, struct object *claim, controller_add_fn *add, void *arg)
@@ -294,7 +275,7 @@ static void want_if_ephemeral(void *arg, struct object *claim)
 static void want_pod(void *arg, struct object *pod)
 {
     struct look *l = arg;
-    if (!needs_volumes(pod))
+    if (!pod_needs_volumes(pod))
         return;
     l->pod = pod;
     for (size_t i = 0; i < pod->claim_count; i++) {
@@ -371,7 +352,7 @@ static bool is_held_elsewhere(struct attaching *a, struct slice node)
 static void add_user(void *arg, struct object *pod)
 {
     struct attaching *a = arg;
-    if (!needs_volumes(pod) || pod->node.size == 0 || view_get(a->v, "nodes", pod->node) == NULL)
+    if (!pod_needs_volumes(pod) || pod->node.size == 0 || view_get(a->v, "nodes", pod->node) == NULL)
         return;
     a->next.pod = pod;
     ARENA_GROW(&a->plan->arena, a->users, a->count, a->capacity, (size_t)8);
@@ -419,8 +400,8 @@ static void await_holder(const struct attaching *a, const struct disk_user *user
 {
     plan_event_once(a->plan, plan_about(a->plan, "pods", user->pod), COMPONENT, "Warning", "FailedAttachVolume",
                     arena_printf(&a->plan->arena,
-                                 "Multi-Attach error for volume \"%.*s\" Volume is already exclusively attached to one "
-                                 "node and can't be attached to another",
+                                 "Waiting for detach for volume \"%.*s\" Volume is already exclusively attached to one "
+                                 "node, waiting on detach before it can be attached to another node",
                                  SLICE_ARGS(user->volume->name)),
                     a->v->wall_us);
     if (a->has_orphan)

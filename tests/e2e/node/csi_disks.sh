@@ -64,7 +64,7 @@ must create -f - <<END
 $(user twin twin other && user single-2 single other && user shared-2 shared other && user heir moving node-1)
 END
 for name in twin single-2 heir; do
-    until_true 30 "$name waits" told "FailedAttachVolume +pod/$name +Multi-Attach error"
+    until_true 30 "$name waits" told "FailedAttachVolume +pod/$name +Waiting for detach"
 done
 until_output 30 "the attachments" '^moving@dead once@node-1 shared@node-1 shared@other single@node-1$' attached
 

@@ -2,6 +2,7 @@
  * of kube-controller-manager; tests/differential/controllers_resources.js compares most of them in whole scenarios. */
 #include "tests/test.h"
 
+#include "controllers/devices/devices.h"
 #include "controllers/storage/volumes.h"
 #include "tests/support/fake_view.h"
 
@@ -42,6 +43,29 @@
 #define OLD_ZONE(zone) ",'labels':{'failure-domain.beta.kubernetes.io/zone':'" zone "'}"
 #define ENDING "namespaces {'metadata':{'name':'ns'" GOING "},'spec':{'finalizers':['kubernetes']},'status':{}}"
 
+#define PROTECTED ",'finalizers':['" CLAIM_PROTECTION "']"
+#define BOUND_CLAIM(name, more, status)                                                                                \
+    IN(CLAIMS, name, PROTECTED more, "'spec':{},'status':{'phase':'Bound'" status "}")
+#define UNUSED_IS(status) ",'conditions':[{'type':'Unused','status':'" status "'}]"
+
+#define RULE_WITH(selector, effect, rest)                                                                              \
+    DEVICE_TAINT_RULES " {'metadata':{'name':'r','uid':'u-r','generation':2},'spec':{" selector                        \
+                       "'taint':{'key':'k','effect':'" effect "','timeAdded':'2023-11-14T22:13:10Z'}}" rest "}"
+#define RULE(selector, effect) RULE_WITH("'deviceSelector':{" selector "},", effect, "")
+#define REPORTED(reason)                                                                                               \
+    ",'status':{'conditions':[{'type':'EvictionInProgress','observedGeneration':2,'reason':'" reason "'}]}"
+#define HOLDS(more)                                                                                                    \
+    IN(RESOURCE_CLAIMS, "c", "",                                                                                       \
+       "'status':{'reservedFor':[{'uid':'u-p'}],'allocation':{'devices':{'results':["                                  \
+       "{'driver':'d.e','pool':'p','device':'a'" more "}]}}}")
+#define FOR_A_WHILE ",'tolerations':[{'key':'k','operator':'Exists','effect':'NoExecute','tolerationSeconds':15}]"
+#define HOLDER(more) POD("p", more, "'nodeName':'n','resourceClaims':[{'name':'x','resourceClaimName':'c'}]", "")
+#define DEVICES(name, generation)                                                                                      \
+    RESOURCE_SLICES " {'metadata':{'name':'" name                                                                      \
+                    "'},'spec':{'driver':'d.e','pool':{'name':'p','generation':" generation                            \
+                    "},'devices':[{'name':'a'},{'name':'b'}]}}"
+#define BUDGET(name) IN("poddisruptionbudgets.policy", name, "", "'spec':{'selector':{'matchLabels':{'a':'b'}}}")
+
 static const struct row {
     const char *name;
     const struct controller *controller;
@@ -58,6 +82,48 @@ static const struct row {
      .has = "/configmaps/m "},
     {"a terminating quota is still counted", &controller_resourcequota, "ns/q",
      .objects = {IN("resourcequotas", "q", GOING, "'spec':{'hard':{'pods':'1'}}")}, .has = "'used':{'pods':'0'}"},
+
+    {"a pod without a node uses its claim", &controller_storage_protection, "ns/c",
+     .objects = {BOUND_CLAIM("c", "", UNUSED_IS("True")), POD("p", "", USES("", "c"), "")}, .has = "PodUsingPVC"},
+    {"so does the pod of an ephemeral volume", &controller_storage_protection, "ns/p-c",
+     .objects = {BOUND_CLAIM("p-c", OF_POD("p"), ""), POD("p", "", EPHEMERAL, "")}, .has = "PodUsingPVC"},
+    {"the condition is written once", &controller_storage_protection, "ns/c",
+     .objects = {BOUND_CLAIM("c", "", UNUSED_IS("True"))}, .lacks = "Unused"},
+    {"a pending claim has none", &controller_storage_protection, "ns/c", .objects = {CLAIM("c", PROTECTED, "")},
+     .lacks = "Unused"},
+
+    {"a rule evicts", &controller_device_taint_eviction, "ns/p",
+     .objects = {RULE("'driver':'d.e','pool':'p','device':'a'", "NoExecute"), HOLDS(""), HOLDER("")},
+     .has = "DeletionByDeviceTaintManager"},
+    {"with an empty selector too", &controller_device_taint_eviction, "ns/p",
+     .objects = {RULE("", "NoExecute"), HOLDS(""), HOLDER("")}, .has = "DeletionByDeviceTaintManager"},
+    {"but not without one", &controller_device_taint_eviction, "ns/p",
+     .objects = {RULE_WITH("", "NoExecute", ""), HOLDS(""), HOLDER("")}, .lacks = "pods"},
+    {"nor from another device", &controller_device_taint_eviction, "ns/p",
+     .objects = {RULE("'device':'b'", "NoExecute"), HOLDS(""), HOLDER("")}, .lacks = "pods"},
+    {"nor with NoSchedule", &controller_device_taint_eviction, "ns/p",
+     .objects = {RULE("", "NoSchedule"), HOLDS(""), HOLDER("")}, .lacks = "pods"},
+    {"a toleration counts from timeAdded", &controller_device_taint_eviction, "ns/p",
+     .objects = {RULE("", "NoExecute"), HOLDS(FOR_A_WHILE), HOLDER("")}, .has = " again 5001", .lacks = "pods"},
+    {"the rule reports that pod", &controller_device_taint_rule, "r",
+     .objects = {RULE("", "NoExecute"), HOLDS(FOR_A_WHILE), HOLDER("")},
+     .has = "'message':'1 pod needs to be evicted in 1 namespace.','observedGeneration':2"},
+    {"but not one that may stay", &controller_device_taint_rule, "r",
+     .objects = {RULE("", "NoExecute"), HOLDS(",'tolerations':[{'operator':'Exists'}]"), HOLDER("")},
+     .has = "NotStarted"},
+    {"a new leader leaves a finished report", &controller_device_taint_rule, "r",
+     .objects = {RULE_WITH("'deviceSelector':{},", "NoExecute", REPORTED("Completed"))}, .lacks = "status"},
+    {"the effect None gives a preview", &controller_device_taint_rule, "r",
+     .objects = {RULE("'pool':'p'", "None"), HOLDS(""), HOLDER(""), DEVICES("old", "1"), DEVICES("new", "2")},
+     .has = "2 published devices selected. 1 allocated device selected. 1 pod would be evicted in 1 namespace if"},
+    {"once", &controller_device_taint_rule, "r",
+     .objects = {RULE_WITH("'deviceSelector':{},", "None", REPORTED("NoEffect")), HOLDS("")}, .lacks = "status"},
+
+    {"a pod with two budgets is warned", &controller_overlapping_budgets, "ns/p",
+     .objects = {POD("p", ",'labels':{'a':'b'}", "", ""), BUDGET("x"), BUDGET("y")},
+     .has = "MultiplePodDisruptionBudgets"},
+    {"one budget is fine", &controller_overlapping_budgets, "ns/p",
+     .objects = {POD("p", ",'labels':{'a':'b'}", "", ""), BUDGET("x")}, .lacks = "events"},
 
     {"a claim is attached for its user, not for its owner", &controller_attach_detach, "disk/d.e^h",
      .objects = {NODE("n", "", "", UP), POD("p", "", "'nodeName':'n'", ""), CLAIM("p-c", OF_POD("p"), NAMES_V),
@@ -189,6 +255,52 @@ static void any_claim_that_frees_its_name_wakes_the_pod(void **state)
     buf_release(&keys);
 }
 
+static void a_rule_counts_the_pods_that_it_has_evicted(void **state)
+{
+    struct fake_view *v = *state;
+    add(v, RULE("", "NoExecute"));
+    add(v, HOLDS(""));
+    add(v, HOLDER(""));
+    struct row report = {"the report", &controller_device_taint_rule, "r", .has = "PodsPending", .lacks = "since"};
+    plan_free(fake_view_reconcile(v, &controller_device_taint_eviction, "ns/p"));
+    assert_true(plans(v, &report));
+
+    add(v, HOLDER(GOING));
+    report = (struct row){"the end", &controller_device_taint_rule, "r",
+                          .has = "'reason':'Completed','message':'1 pod evicted since starting the controller.'"};
+    assert_true(plans(v, &report));
+    fake_view_remove(v, "pods", "ns/p");
+    assert_true(plans(v, &report));
+}
+
+static void a_claim_without_a_live_pod_becomes_unused(void **state)
+{
+    struct fake_view *v = *state;
+    add(v, BOUND_CLAIM("c", "", UNUSED_IS("False")));
+    add(v, POD("p", "", USES("n", "c"), "'phase':'Succeeded'"));
+    add(v, POD("q", "", USES("n", "d"), ""));
+    assert_true(plans(v, &(struct row){"a pod may be under way", &controller_storage_protection, "ns/c",
+                                       .has = " again 1001", .lacks = "Unused"}));
+
+    v->view.wall_us += 2000000;
+    assert_true(plans(
+        v, &(struct row){"none is", &controller_storage_protection, "ns/c", .has = "'type':'Unused','status':'True'"}));
+}
+
+static uint64_t before_1_37(const struct view *, const char *resource)
+{
+    return strcmp(resource, DEVICE_TAINT_RULES) != 0;
+}
+
+static void claims_get_no_condition_while_masters_are_mixed(void **state)
+{
+    struct fake_view *v = *state;
+    v->view.version = before_1_37;
+    add(v, BOUND_CLAIM("c", "", ""));
+    add(v, POD("p", "", USES("n", "c"), ""));
+    assert_true(plans(v, &(struct row){"mixed", &controller_storage_protection, "ns/c", .lacks = "Unused"}));
+}
+
 static void evicted_pods_are_collected_first(void **state)
 {
     struct fake_view *v = *state;
@@ -230,6 +342,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_row_holds),
         CASE(any_claim_that_frees_its_name_wakes_the_pod),
+        CASE(a_rule_counts_the_pods_that_it_has_evicted),
+        CASE(a_claim_without_a_live_pod_becomes_unused),
+        CASE(claims_get_no_condition_while_masters_are_mixed),
         CASE(evicted_pods_are_collected_first),
         CASE(only_a_new_heartbeat_keeps_a_node_ready),
     };

@@ -139,7 +139,7 @@ static void volumes_wait_for_claims(void **state)
     }
 }
 
-static void a_pod_that_goes_leads_to_its_claims(void **state)
+static void a_pod_that_comes_or_goes_leads_to_its_claims(void **state)
 {
     struct fake_view *v = *state;
     struct buf keys = {0};
@@ -147,7 +147,8 @@ static void a_pod_that_goes_leads_to_its_claims(void **state)
     add(v, CLAIMS, NS, "p-scratch", OWNED("u-p"), "");
     struct object *pod = object_ref(view_get(&v->view, "pods", SLICE("ns/p")));
     fake_view_keys(v, &controller_storage_protection, "pods", pod, &keys);
-    assert_string_equal(keys.data, "");
+    assert_string_equal(keys.data, "ns/c ns/p-scratch ");
+    buf_reset(&keys);
     fake_view_remove(v, "pods", "ns/p");
     fake_view_keys(v, &controller_storage_protection, "pods", pod, &keys);
     assert_string_equal(keys.data, "ns/c ns/p-scratch ");
@@ -165,7 +166,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(claims_stay_until_the_pods_cache_has_reached_them, fake_view_setup,
                                         fake_view_teardown),
         cmocka_unit_test_setup_teardown(volumes_wait_for_claims, fake_view_setup, fake_view_teardown),
-        cmocka_unit_test_setup_teardown(a_pod_that_goes_leads_to_its_claims, fake_view_setup, fake_view_teardown),
+        cmocka_unit_test_setup_teardown(a_pod_that_comes_or_goes_leads_to_its_claims, fake_view_setup,
+                                        fake_view_teardown),
     };
     return RUN_TESTS(tests);
 }
