@@ -28,6 +28,8 @@ const kinds = new Map([
   ...group('discovery.k8s.io/v1', 'EndpointSlice'),
   ...group('policy/v1', 'PodDisruptionBudget'),
   ...group('rbac.authorization.k8s.io/v1', 'ClusterRole', false),
+  ...group('resource.k8s.io/v1', 'DeviceTaintRule', false),
+  ...group('resource.k8s.io/v1', 'ResourceClaim'),
   ...group('storage.k8s.io/v1', 'VolumeAttachment VolumeAttributesClass', false),
 ]);
 const watched = [...kinds.keys()];
@@ -36,16 +38,17 @@ for (const [kind, facts] of [
   ...group('apiextensions.k8s.io/v1', 'CustomResourceDefinition', false),
   ...group('coordination.k8s.io/v1', 'Lease'),
   ...group('example.com/v1', 'Herd'),
-  ...group('resource.k8s.io/v1', 'ResourceClaim'),
+  ...group('resource.k8s.io/v1', 'DeviceClass ResourceSlice', false),
   ...group('scheduling.k8s.io/v1', 'PriorityClass', false),
-  ...group('storage.k8s.io/v1', 'CSINode StorageClass', false),
+  ...group('storage.k8s.io/v1', 'CSIDriver CSINode StorageClass', false),
+  ...group('storage.k8s.io/v1', 'CSIStorageCapacity'),
 ])
   kinds.set(kind, facts);
 
 /** @type {(kind: string, namespace?: string, name?: string) => string} */
 function pathOf(kind, namespace, name) {
   const { apiVersion, namespaced } = kinds.get(kind);
-  const plural = kind === 'Endpoints' ? 'endpoints' : kind.toLowerCase() + (kind.endsWith('s') ? 'es' : 's');
+  const plural = kind === 'Endpoints' ? 'endpoints' : kind.toLowerCase().replace(/y$/, 'ie') + (kind.endsWith('s') ? 'es' : 's');
   return `/api${apiVersion === 'v1' ? '' : 's'}/${apiVersion}${namespaced && namespace ? `/namespaces/${namespace}` : ''}/${plural}${name ? `/${name}` : ''}`;
 }
 

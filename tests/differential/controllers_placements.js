@@ -56,6 +56,7 @@ function pendingPod(pick, ...rest) {
   });
   const preferences = pick([], ['disk'], ['disk', 'rack']).map(preference);
   one.spec.affinity.nodeAffinity = { preferredDuringSchedulingIgnoredDuringExecution: preferences };
+  one.spec.volumes = rarely(pick, [{ name: 'v', image: { reference: pick('absent:1', 'large:1') } }]);
   one.spec.nodeSelector = rarely(pick, { disk: 'ssd' });
   one.spec.tolerations = rarely(pick, [{ key: 'a', operator: 'Exists' }]);
   one.spec.topologySpreadConstraints = pick([], [], [], [ZONE], [HOST], [HOST, 'rack']).map(constraint);
@@ -91,25 +92,6 @@ function placement(seed, id) {
   return { nodes, running, pending, disruptionsAllowed: pick(0, 0, 1) };
 }
 
-const UNITS = { '': 1000, m: 1, M: 1e9, G: 1e12, Mi: 1000 * 2 ** 20, Gi: 1000 * 2 ** 30 };
-const thousandths = (quantity = '0') => parseInt(quantity, 10) * UNITS[quantity.replace(/\d+/, '')];
-const sum = list => list.reduce((a, b) => a + b, 0);
-
-/** A generated pod has at most one init container. */
-function requested({ spec }, resource) {
-  const of = (containers = []) => sum(containers.map(one => thousandths(one.resources.requests[resource])));
-  const parts = [of(spec.containers), of(spec.initContainers)];
-  return spec.initContainers?.[0].restartPolicy ? sum(parts) : Math.max(...parts);
-}
-
-/** How close the requested shares of a node's CPU and memory are with the running pods, from 50 to 100. */
-function balanceOf({ nodes, running }, name) {
-  const { allocatable } = nodes.find(one => one.metadata.name === name).status;
-  const pods = running.filter(one => one.spec.nodeName === name);
-  const share = resource => Math.min(sum(pods.map(one => requested(one, resource))) / thousandths(allocatable[resource]), 1);
-  return Math.trunc((1 - Math.abs(share('cpu') - share('memory')) / 2) * 100);
-}
-
 const template = { metadata: { labels: { app: 'replica' } }, spec: { containers: [{ name: 'c', image: 'i' }] } };
 /** What all clusters share: kind, name and the rest. */
 const fixtures = [
@@ -120,4 +102,4 @@ const fixtures = [
   ...Object.entries(PRIORITIES).map(([name, value]) => ['PriorityClass', name, { value }]),
 ];
 
-module.exports = { placement, fixtures, balanceOf };
+module.exports = { placement, fixtures };

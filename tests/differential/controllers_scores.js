@@ -7,11 +7,10 @@ const fs = require('fs');
 const { setTimeout: pause } = require('timers/promises');
 const { servers } = require('./client.js');
 const { Cluster, pathOf } = require('./controllers_cluster.js');
-const { placement, fixtures, balanceOf } = require('./controllers_placements.js');
+const { placement, fixtures } = require('./controllers_placements.js');
 
 const NAMESPACE = 'scores';
-const BALANCE = 'NodeResourcesBalancedAllocation';
-const PLUGINS = `TaintToleration NodeAffinity NodeResourcesFit PodTopologySpread InterPodAffinity ImageLocality ${BALANCE}`;
+const PLUGINS = 'TaintToleration NodeAffinity NodeResourcesFit PodTopologySpread InterPodAffinity ImageLocality NodeResourcesBalancedAllocation';
 const SCORE = /"Plugin scored node for pod".* pod="\w+\/(\S+)" plugin="(\w+)" node="(\S+)" score=(\d+)/g;
 const NODES_SHOWN = 4;
 const PATIENCE_MS = 60000;
@@ -62,12 +61,9 @@ async function outcome(cluster, name) {
 }
 
 /** Node → plugin → score. It is empty if only one node fits. */
-function realScores(name, placed) {
+function realScores(name) {
   const nodes = {};
   for (const [, pod, plugin, node, score] of fs.readFileSync(log, 'utf8').matchAll(SCORE)) if (pod === name) (nodes[node] ??= {})[plugin] = Number(score);
-
-  // 1.34 scores a node's balance with the pod. 1.36 scores how much the pod changes that balance.
-  for (const [node, by] of Object.entries(nodes)) if (by[BALANCE]) by[BALANCE] = 50 + ((50 + by[BALANCE] - balanceOf(placed, node)) >> 1);
 
   // keelson gives no points for taints if no node has any.
   const all = Object.values(nodes);
@@ -75,11 +71,11 @@ function realScores(name, placed) {
   return nodes;
 }
 
-async function compareScores(name, placed) {
+async function compareScores(name) {
   const query = `${at('Event')}?fieldSelector=reason=Scheduled,involvedObject.name=${name}`;
   const event = await poll(async () => (await ask(clusters[1], 'GET', query)).items[0]);
   const { scores } = await ask(clusters[1], 'GET', `/keelson.io/v1/decision${at('Event', event.metadata.name)}`);
-  const real = realScores(name, placed);
+  const real = realScores(name);
   const fitting = Object.keys(real).length || 1;
   if (scores.length !== Math.min(fitting, NODES_SHOWN)) return [`nodes that fit: real ${fitting}, ours ${scores.length}`];
   if (fitting === 1) return [];
@@ -106,10 +102,10 @@ async function compareVictims() {
   return same ? [] : [`victims: real ${real}, ours ${ours}`];
 }
 
-async function compare(name, placed) {
+async function compare(name) {
   const [real, ours] = await Promise.all(clusters.map(cluster => poll(() => outcome(cluster, name))));
   if (!real || real !== ours) return [`real ${real} | ours ${ours}`];
-  if (real === 'bound') return compareScores(name, placed);
+  if (real === 'bound') return compareScores(name);
   if (real.startsWith('nominated')) return compareVictims();
   count.refusals++;
   return [];
@@ -124,7 +120,7 @@ async function play(seed, settleMs) {
   for (const pod of cluster.pending) {
     const { name } = pod.metadata;
     await both('POST', at('Pod'), pod);
-    report.push(...(await compare(name, cluster)).map(line => `${name}: ${line}`));
+    report.push(...(await compare(name)).map(line => `${name}: ${line}`));
     await both('DELETE', at('Pod', name), AT_ONCE);
   }
   for (const kind of ['Pod', 'Node', 'Event']) await both('DELETE', at(kind), AT_ONCE);
