@@ -87,9 +87,9 @@ kubectl taint node delta shop- >/dev/null || fail "taint"
 apply 4 'node: {taints: []}'
 refused 4 "line 2: serviceCIDR: is 192.168.64.0/20, and cannot change on a running cluster" config apply "$(yaml $'# moved\nserviceCIDR: 10.96.0.0/16')"
 registry_start "$network.254:5000" public
-registry_push "oci:$KEELSON_IMAGES:$(jq -r '.manifests[].annotations["org.opencontainers.image.ref.name"] | select(endswith("demo:2"))' "$KEELSON_IMAGES/index.json")" shop/web:2 >/dev/null ||
+registry_push "oci:$KEELSON_IMAGES:$(jq -r '.manifests[].annotations["org.opencontainers.image.ref.name"] | select(endswith("demo:2"))' "$KEELSON_IMAGES/index.json")" proxy/shop/web:2 >/dev/null ||
     fail "push"
-settings="{registries: {mirrors: {'$network.254:5001': ['http://$registry']}}, proxy: {https: 'http://$network.254:3128', except: [$network.254]},
+settings="{registries: {mirrors: {'$network.254:5001': ['http://$registry/v2/proxy']}}, proxy: {https: 'http://$network.254:3128', except: [$network.254]},
   arguments: {nodeagent: [--max-pods, 33]}, audit: Request}"
 expect "check" "restarts on this host: nodeagent$" "$(host 4 config check "$(yaml "$settings")" 2>&1)"
 apply 4 "$settings"

@@ -87,6 +87,12 @@ static void print_audit_policy(const struct cluster *c, struct buf *out)
 
 /* --- registries --- */
 
+/* containerd's URL for a project of Harbor is https://HOST/v2/PROJECT. A pull adds the API's prefix itself. */
+static struct slice mirror_project(struct slice path)
+{
+    return slice_is(path, "/v2") || slice_has_prefix(path, SLICE("/v2/")) ? slice_from(path, strlen("/v2")) : path;
+}
+
 static void print_registry(const struct cluster *c, const char *name, struct buf *out)
 {
     SCOPED(buf_release) struct buf item = {0};
@@ -97,9 +103,10 @@ static void print_registry(const struct cluster *c, const char *name, struct buf
         if (!slice_is(slice_cut(&url, '='), name))
             continue;
         const struct slice location = mirror_location(url), host = slice_of(location.data, slice_find(location, '/'));
+        const struct slice project = mirror_project(slice_from(location, host.size));
         const bool is_plain = slice_has_prefix(url, SLICE("http://"));
-        buf_printf(out, "[[registry.mirror]]\nlocation = \"%.*s\"\ninsecure = %s\n%s", SLICE_ARGS(location),
-                   is_plain || list_has(c->insecure_registries, host) ? "true" : "false",
+        buf_printf(out, "[[registry.mirror]]\nlocation = \"%.*s%.*s\"\ninsecure = %s\n%s", SLICE_ARGS(host),
+                   SLICE_ARGS(project), is_plain || list_has(c->insecure_registries, host) ? "true" : "false",
                    is_plain ? "plain-http = true\n" : "");
     }
 }
