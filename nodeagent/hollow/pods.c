@@ -8,6 +8,7 @@
 #include "common/kube/client/deletion.h"
 #include "common/kube/client/reduce.h"
 #include "common/kube/client/informer.h"
+#include "common/kube/fields.h"
 #include "common/kube/path.h"
 #include "common/kube/client/workqueue.h"
 #include "common/list.h"
@@ -75,6 +76,7 @@ static const struct reduce_field pod_fields[] = {
     {.path = "spec.nodeName"},
     {.path = "spec.restartPolicy", .when = STARTING},
     {.path = "spec.containers", .when = STARTING},
+    {.path = "spec.initContainers", .when = STARTING},
     {.path = "status.phase"},
     {.path = "status.conditions", .when = MARKED},
     {.path = "status.podIP"},
@@ -154,7 +156,7 @@ static bool runs_to_completion(const struct json *pod)
     return true;
 }
 
-static void put_container(struct json_doc *d, struct json *list, const struct json *container, bool ends,
+static void put_container(struct json_doc *d, struct json *list, const struct json *container, bool ends, bool is_ready,
                           const char *now)
 {
     struct json *c = json_new_object(d);
@@ -162,7 +164,7 @@ static void put_container(struct json_doc *d, struct json *list, const struct js
     json_set_string(d, c, "name", json_string_at(container, "name"));
     json_set_string(d, c, "image", image);
     json_set_string(d, c, "imageID", image);
-    json_set_bool(d, c, "ready", !ends);
+    json_set_bool(d, c, "ready", is_ready);
     json_set_bool(d, c, "started", !ends);
     json_set_int(d, c, "restartCount", 0);
     struct json *state = json_ensure_object(d, c, ends ? "state.terminated" : "state.running");
@@ -197,8 +199,14 @@ static void put_first_status(struct json_doc *d, struct json *status, const stru
     json_set_str(d, status, "startTime", now);
     struct json_iterator i = json_iterate(json_at(pod, "spec.containers"));
     while (json_next(&i))
-        put_container(d, list, i.value, ends, now);
+        put_container(d, list, i.value, ends, !ends, now);
     json_set(d, status, "containerStatuses", list);
+
+    for (i = json_iterate(json_at(pod, "spec.initContainers")); json_next(&i);) {
+        const bool is_sidecar = slice_is(json_string_at(i.value, "restartPolicy"), "Always");
+        put_container(d, json_ensure_array(d, status, "initContainerStatuses"), i.value, ends || !is_sidecar,
+                      !ends || !is_sidecar, now);
+    }
 }
 
 void hollow_running(struct slice kept, const char *address, const char *node_address, int64_t now_us, struct buf *out)

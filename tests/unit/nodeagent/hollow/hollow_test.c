@@ -8,7 +8,9 @@
 static const char pod[] =
     "{\"kind\":\"Pod\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"web\",\"namespace\":\"shop\",\"uid\":\"u-1\","
     "\"resourceVersion\":\"7\",\"labels\":{\"a\":\"b\"}},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"},"
-    "{\"name\":\"d\",\"image\":\"i:2\"}],\"nodeName\":\"hollow-3\"},\"status\":{\"phase\":\"";
+    "{\"name\":\"d\",\"image\":\"i:2\"}],"
+    "\"initContainers\":[{\"name\":\"once\"},{\"name\":\"side\",\"restartPolicy\":\"Always\"}],"
+    "\"nodeName\":\"hollow-3\"},\"status\":{\"phase\":\"";
 
 static void kept_of(const char *phase, const char *more, struct buf *out)
 {
@@ -70,6 +72,10 @@ static void every_container_is_ready(void **state)
     assert_slice_equal(json_string_at(last, "name"), "d");
     assert_true(json_bool_at(last, "ready", false));
     assert_slice_equal(json_string_at(last, "state.running.startedAt"), "1970-01-01T00:00:00Z");
+    const struct json *inits = json_at(tree, "status.initContainerStatuses");
+    assert_slice_equal(json_string_at(json_element(inits, 0), "state.terminated.reason"), "Completed");
+    assert_non_null(json_at(json_element(inits, 1), "state.running"));
+    assert_true(json_bool_at(json_element(inits, 1), "ready", false));
     json_doc_free(d);
     buf_release(&kept);
     buf_release(&patch);
