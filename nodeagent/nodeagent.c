@@ -52,7 +52,7 @@ static enum pod_resize resize_judge(void *arg, const struct pod_resize_rival *ow
             node.others[node.other_count++] = pod_worker_rival(e->value);
     const enum pod_resize verdict = pod_resize_decide(own, &node, why);
     mem_free(node.others);
-    return verdict;
+    return pod_admission_resize(a->admission, own->pod, verdict, why);
 }
 
 static bool runs_a_pod(const struct nodeagent *a)

@@ -52,7 +52,10 @@ struct json *runtime_cri_images(const struct runtime_cri *r, struct json_doc *d,
 struct json *runtime_cri_handlers(const struct runtime_cri *r, struct json_doc *d); /* Node.status.runtimeHandlers */
 const char *runtime_cri_image_directory(const struct runtime_cri *r); /* on the image filesystem; NULL: not known yet */
 int runtime_cri_process(const struct runtime_cri *r);                 /* its process ID; 0: not known */
-void runtime_cri_collect_images(struct runtime_cri *r);               /* schedules image garbage collection */
+void runtime_cri_collect_images(struct runtime_cri *r);               /* schedules the removal of all unused images */
+bool runtime_cri_is_collecting(const struct runtime_cri *r);          /* that removal has not ended */
+struct image_users;
+void runtime_cri_set_image_users(struct runtime_cri *r, const struct image_users *pods); /* their images stay */
 /* The usage of a container's writable layer. `container` NULL: the sum for the pod. */
 struct runtime_layer_usage runtime_cri_layers(struct runtime_cri *r, const char *uid, const char *container);
 /* The last reported usage of a container without a process of its own on this host. Each call asks for newer figures. */

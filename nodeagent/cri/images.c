@@ -25,10 +25,11 @@ struct cri_images {
     struct json_doc *doc;
     struct json *list; /* from ListImages, in `doc`; NULL: not known yet */
     struct image_uses used;
-    struct map refused; /* IDs of the images that this run could not remove */
-    char *directory;    /* from ImageFsInfo; NULL: not known yet */
+    struct image_users pods; /* the runtime forgets a container when it has exited */
+    struct map refused;      /* IDs of the images that this run could not remove */
+    char *directory;         /* from ImageFsInfo; NULL: not known yet */
     bool collecting, warned;
-    bool is_pressed; /* one image goes whatever the disk usage, because inodes may be short */
+    bool is_pressed; /* all unused images go whatever the disk usage, because inodes may be short */
     char *removing;  /* ID of the last image that was to be removed; NULL: none yet */
 };
 
@@ -73,7 +74,15 @@ void runtime_cri_collect_images(struct runtime_cri *rt)
     cri_images_changed(rt->images);
 }
 
+bool runtime_cri_is_collecting(const struct runtime_cri *rt) { return rt->images->is_pressed; }
+void runtime_cri_set_image_users(struct runtime_cri *rt, const struct image_users *pods) { rt->images->pods = *pods; }
+
 /* --- garbage collection --- */
+
+static bool is_needed(const struct cri_images *i, struct slice id)
+{
+    return id.size > 0 && i->pods.image != NULL && i->pods.image(i->pods.arg, id.data);
+}
 
 static bool is_used(const struct json *containers, struct slice id)
 {
@@ -129,7 +138,7 @@ static struct slice victim(struct cri_images *i, const struct json *containers)
         const struct slice id = json_string(json_get(at.value, "id"));
         const uint64_t when = image_uses_rank(&i->used, id, i->is_pressed, now);
         if (id.size == 0 || when >= oldest_ms || map_get(&i->refused, id) != NULL || is_used(containers, id) ||
-            is_of_sandboxes(i, at.value) || is_imported(&imported, at.value))
+            is_needed(i, id) || is_of_sandboxes(i, at.value) || is_imported(&imported, at.value))
             continue;
         oldest = id;
         oldest_ms = when;
@@ -148,7 +157,6 @@ static void on_removed(struct cri_query *q, int status, const struct err *why)
     } else {
         image_access_forget(i->rt->place.root, slice_str(i->removing));
         image_uses_forget(&i->used, slice_str(i->removing));
-        i->is_pressed = false;
     }
     look(&i->timer);
 }
@@ -161,10 +169,10 @@ static void on_containers(struct cri_query *q, int status, const struct err *why
     const struct slice id = status < 0 ? (struct slice){0} : victim(i, q->query.response);
     (void)why; /* the monitor reports a runtime that is down */
     if (id.size == 0) {
-        if (!i->warned && status == 0)
+        if (!i->warned && status == 0 && i->collecting)
             log_warn(i->rt->env->log, "the image filesystem is full, and no image can be removed", "percent=%u",
                      i->high_percent);
-        i->warned = status == 0;
+        i->warned = status == 0 && i->collecting;
         rest(i);
     } else {
         log_info(i->rt->env->log, "removing an image to free disk space", "id=%.*s", SLICE_ARGS(id));
@@ -223,6 +231,14 @@ static void arrivals_mark(struct cri_images *i, const struct json *list)
             image_uses_mark(&i->used, json_string_at(at.value, "id"), clock_monotonic_ms(&i->rt->env->clock));
 }
 
+/* Otherwise the image of a pod that has run for days would be the first to go after it. */
+static void uses_renew(struct cri_images *i, const struct json *list)
+{
+    for (struct json_iterator at = json_iterate(list); json_next(&at);)
+        if (is_needed(i, json_string_at(at.value, "id")))
+            cri_images_used(i, json_string_at(at.value, "id").data);
+}
+
 static void on_list(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_images *i = container_of(q, struct cri_images, question);
@@ -235,6 +251,7 @@ static void on_list(struct cri_query *q, int status, const struct err *why)
     struct json *list = json_copy(d, json_get(q->query.response, "images"));
     const bool same = i->list != NULL && json_equal(i->list, list);
     arrivals_mark(i, list);
+    uses_renew(i, list);
     json_doc_free(i->doc);
     i->doc = d;
     i->list = list;

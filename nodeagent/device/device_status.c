@@ -91,7 +91,9 @@ struct json *devices_health(const struct devices *d, const struct pod *p, struct
     if (record == NULL)
         return NULL;
     struct json *all = json_new_object(doc);
-    for (const struct pod_container *c = p->containers + p->init_count; c < p->containers + p->own_count; c++) {
+    for (const struct pod_container *c = p->containers; c < p->containers + p->own_count; c++) {
+        if (c->init && !c->sidecar)
+            continue;
         for (struct json_iterator at = json_iterate(json_get(record, "assignments")); json_next(&at);)
             if (is_of(at.value, c))
                 json_append(json_ensure_array(doc, all, c->name), assignment_health(d, at.value, doc));

@@ -333,7 +333,7 @@ static void layers_print(const struct job *j, struct buf *out)
 static void make_room_for(struct job *j, int status)
 {
     if (status < 0 && strcasestr(j->err.message, "no space left on device") != NULL)
-        image_store_make_room(j->store);
+        image_store_make_room(j->store, IMAGE_DEMAND_ONE);
 }
 
 static int unpack_result(const struct unpack *u, int status, const struct proc_exit *exit, struct err *reterr)
@@ -790,11 +790,13 @@ void image_store_collect(struct image_store *s, const struct image_users *users,
     s->collect = image_collect_new(&o);
 }
 
-void image_store_make_room(struct image_store *s)
+void image_store_make_room(struct image_store *s, enum image_demand demand)
 {
     if (s->collect != NULL)
-        image_collect_force(s->collect);
+        image_collect_force(s->collect, demand);
 }
+
+bool image_store_is_collecting(const struct image_store *s) { return image_collect_is_running(s->collect); }
 
 void image_store_collect_now(struct image_store *s, void (*done)(void *arg), void *arg)
 {

@@ -72,8 +72,8 @@ void image_cancel(struct image_store *s, struct image_request *r);
 /* Begins to make room where it is needed (image_collect.h). `users`: who has containers. */
 void image_store_collect(struct image_store *s, const struct image_users *users, unsigned high_percent,
                          unsigned low_percent);
-/* The disk is low, or a pull did not fit on it: an image that nobody uses goes now, if there is one. */
-void image_store_make_room(struct image_store *s);
+void image_store_make_room(struct image_store *s, enum image_demand demand);
+bool image_store_is_collecting(const struct image_store *s);
 /* Looks at the disk now; for tests. */
 void image_store_collect_now(struct image_store *s, void (*done)(void *arg), void *arg);
 

@@ -26,8 +26,8 @@ struct image_collect {
     size_t argc;
     bool running, removing, closed, warned;
     bool low;           /* the disk was full when this run began */
-    bool forced;        /* the next round frees space in any case */
     bool blobs_unswept; /* a pull held some at the last sweep */
+    enum image_demand demand;
     void (*done)(void *arg);
     void *done_arg;
 };
@@ -57,13 +57,21 @@ void image_collect_used(struct image_collect *c, const char *id)
     image_uses_mark(&c->used, slice_str(id), clock_monotonic_ms(&c->o.env->clock));
 }
 
-/* Otherwise the image of a container that has run for days would be the first to go when it crashes. */
+/* Otherwise the image of a pod that has run for days would be the first to go after it. The index also has the images
+ * of an earlier agent's pods. */
 static void uses_renew(struct image_collect *c)
 {
-    struct map_entry *e;
-    for (size_t i = 0; (e = map_next(&c->used.by_id, &i)) != NULL;)
-        if (image_is_used(c, e->key))
-            image_collect_used(c, e->key);
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    struct json *index = NULL;
+    (void)image_layout_index(c->o.layout, d, &index, NULL); /* round_plan reports that */
+
+    for (struct json_iterator at = json_iterate(json_get(index, "manifests")); json_next(&at);) {
+        struct json *manifest = NULL;
+        (void)image_layout_blob(c->o.layout, image_layout_digest(at.value), d, &manifest, NULL); /* likewise */
+        const char *id = json_string_at(manifest, "config.digest").data;
+        if (id != NULL && image_is_used(c, id))
+            image_collect_used(c, id);
+    }
 }
 
 /* --- a round --- */
@@ -73,6 +81,7 @@ static struct slice victim(const struct image_collect *c, const struct json *ind
 {
     struct slice oldest = {0};
     uint64_t oldest_ms = UINT64_MAX, now = clock_monotonic_ms(&c->o.env->clock);
+    const bool is_pressed = c->demand != IMAGE_DEMAND_NONE;
     struct json_iterator at = json_iterate(json_get(index, "manifests"));
     while (json_next(&at)) {
         struct slice digest = json_string(json_get(at.value, "digest"));
@@ -83,7 +92,7 @@ static struct slice victim(const struct image_collect *c, const struct json *ind
             continue; /* it may be in use */
         if (rv == 0)
             id = json_string_at(manifest, "config.digest").data;
-        const uint64_t when = id == NULL ? 0 : image_uses_rank(&c->used, slice_str(id), c->forced, now);
+        const uint64_t when = id == NULL ? 0 : image_uses_rank(&c->used, slice_str(id), is_pressed, now);
         if (when >= oldest_ms || (id != NULL && image_is_used(c, id)))
             continue;
         oldest = digest;
@@ -201,6 +210,7 @@ static void over(struct image_collect *c)
 {
     void (*done)(void *arg) = c->done;
     c->running = false;
+    c->demand = IMAGE_DEMAND_NONE;
     c->done = NULL;
     loop_timer_start(&c->o.env->loop, &c->timer, IMAGE_COLLECT_MS);
     if (done != NULL)
@@ -249,15 +259,17 @@ static bool sweep_is_wanted(struct image_collect *c)
 static void round_begin(struct image_collect *c)
 {
     unsigned percent = percent_used(c);
-    const bool needs_space = c->forced || (c->low && percent > c->o.low_percent);
+    const bool needs_space = c->demand == IMAGE_DEMAND_ONE || (c->low && percent > c->o.low_percent);
+    const bool removes_image = needs_space || c->demand == IMAGE_DEMAND_ALL;
     c->argv = arena_alloc(&c->arena, (REMOVED_MAX + 1) * sizeof *c->argv);
     c->argc = 0;
     remove_path(c, arena_printf(&c->arena, "%s", c->o.self)); /* the helper may outlive the store, which owns it */
     remove_path(c, "remove");
     (void)host_list(c->o.layers, sweep_gone, c, NULL); /* the store has created it */
-    if (needs_space || sweep_is_wanted(c))
-        round_plan(c, needs_space);
-    c->forced = false;
+    if (removes_image || sweep_is_wanted(c))
+        round_plan(c, removes_image);
+    if (c->demand == IMAGE_DEMAND_ONE)
+        c->demand = IMAGE_DEMAND_NONE;
     if (c->argc == 2) {
         if (needs_space && !c->warned)
             log_warn(c->o.env->log, "disk space is low, and all images are in use", "used_percent=%u folder=%s",
@@ -292,12 +304,14 @@ void image_collect_run(struct image_collect *c, void (*done)(void *arg), void *a
     round_begin(c);
 }
 
-void image_collect_force(struct image_collect *c)
+void image_collect_force(struct image_collect *c, enum image_demand demand)
 {
-    c->forced = true;
+    c->demand = MAX(c->demand, demand);
     if (!c->running)
         image_collect_run(c, NULL, NULL);
 }
+
+bool image_collect_is_running(const struct image_collect *c) { return c->running; }
 
 void image_collect_pull_ended(struct image_collect *c)
 {

@@ -28,14 +28,17 @@ struct image_collect_options {
     const char *layout;                 /* OCI layout of pulled images */
     const char *layers;                 /* the directory of unpacked layers */
     const char *self;                   /* the agent's executable, for helpers (host.h) */
-    struct image_users users[2];        /* the store's requests, and the runtime */
+    struct image_users users[2];        /* the store's requests, and the containers */
     unsigned high_percent, low_percent; /* with 100, only image_collect_force removes images */
 }; /* texts are borrowed */
 
 #define IMAGE_COLLECT_GONE ".gone" /* suffix of a layer that the next check removes, whatever the disk usage */
 
 struct image_collect *image_collect_new(const struct image_collect_options *o); /* first check after IMAGE_COLLECT_MS */
-void image_collect_force(struct image_collect *c); /* checks as soon as possible, and removes at least one image */
+enum image_demand { IMAGE_DEMAND_NONE, IMAGE_DEMAND_ONE, IMAGE_DEMAND_ALL };
+/* Removes that many of the unused images as soon as possible, whatever the disk usage. */
+void image_collect_force(struct image_collect *c, enum image_demand demand);
+bool image_collect_is_running(const struct image_collect *c);
 /* Sweeps the blobs if the last sweep had to leave them for a pull. NULL is fine. */
 void image_collect_pull_ended(struct image_collect *c);
 void image_collect_discarded(struct image_collect *c); /* schedules the removal of paths with IMAGE_COLLECT_GONE */

@@ -15,7 +15,30 @@
 
 #define IMPORT_CHECK_MS 2000
 
+/* A runtime knows only what runs. A pod also needs the images of its exited containers, for example after a reboot. */
+static bool pods_need_image(void *arg, const char *id)
+{
+    const struct nodeagent *a = arg;
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
+        if (pod_worker_needs_image(e->value, id))
+            return true;
+    return false;
+}
+
 /* --- the built-in runtime --- */
+
+static bool image_is_used(void *arg, const char *id)
+{
+    const struct image_users running = runtime_oci_image_users(((struct nodeagent *)arg)->oci);
+    return running.image(running.arg, id) || pods_need_image(arg, id);
+}
+
+static bool layer_is_used(void *arg, const char *name)
+{
+    const struct image_users running = runtime_oci_image_users(((struct nodeagent *)arg)->oci);
+    return running.layer(running.arg, name);
+}
 
 static int own_open(struct nodeagent *a, const struct nodeagent_options *o, const struct runtime_oci_options *oci,
                     struct err *reterr)
@@ -38,7 +61,7 @@ static int own_open(struct nodeagent *a, const struct nodeagent_options *o, cons
     rv = runtime_oci_new(a->env, &with_images, &a->runtime, &a->oci, reterr);
     if (rv < 0)
         return rv;
-    struct image_users users = runtime_oci_image_users(a->oci);
+    const struct image_users users = {image_is_used, layer_is_used, a};
     image_store_collect(a->images, &users, o->gc_high_percent, o->gc_low_percent);
     return 0;
 }
@@ -176,7 +199,10 @@ static int runtime_open(struct nodeagent *a, const struct nodeagent_options *o, 
         .events = *events,
         .changed = on_changed,
     };
-    return runtime_cri_new(a->env, &cri, &a->runtime, &a->cri, reterr);
+    const int opened = runtime_cri_new(a->env, &cri, &a->runtime, &a->cri, reterr);
+    if (opened == 0)
+        runtime_cri_set_image_users(a->cri, &(struct image_users){.image = pods_need_image, .arg = a});
+    return opened;
 }
 
 int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, const struct runtime_events *events,
@@ -294,7 +320,12 @@ void agent_runtime_collect_images(struct nodeagent *a)
     if (a->cri != NULL)
         runtime_cri_collect_images(a->cri);
     else
-        image_store_make_room(a->images);
+        image_store_make_room(a->images, IMAGE_DEMAND_ALL);
+}
+
+bool agent_runtime_is_collecting(const struct nodeagent *a)
+{
+    return a->cri != NULL ? runtime_cri_is_collecting(a->cri) : image_store_is_collecting(a->images);
 }
 
 const char *agent_runtime_problem(const struct nodeagent *a)

@@ -23,7 +23,8 @@ const struct runtime_features *agent_runtime_features(void *agent);   /* NULL: t
 const char *agent_runtime_image_directory(const struct nodeagent *a); /* on the image filesystem; NULL: not known yet */
 /* Calls `each` for the CRI service's process, or for the shims of the built-in runtime. */
 void agent_runtime_processes(const struct nodeagent *a, void (*each)(void *arg, int pid), void *arg);
-void agent_runtime_collect_images(struct nodeagent *a);               /* removes unused images under disk pressure */
+void agent_runtime_collect_images(struct nodeagent *a);               /* begins to remove all unused images */
+bool agent_runtime_is_collecting(const struct nodeagent *a);          /* that removal has not ended */
 const char *agent_runtime_problem(const struct nodeagent *a);         /* why pods cannot start, or NULL */
 const char *agent_runtime_network_problem(const struct nodeagent *a); /* the same, if hostNetwork pods can */
 void agent_runtime_metrics(const struct nodeagent *a, struct buf *out);

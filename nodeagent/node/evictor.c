@@ -16,6 +16,7 @@
 #include "common/transition.h"
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/agent_runtime.h"
+#include "nodeagent/node/eviction_message.h"
 #include "nodeagent/runtime/cgroup.h"
 #include "nodeagent/runtime/runtime_work.h"
 #include "nodeagent/volume/kubelet_pod.h"
@@ -34,12 +35,14 @@ enum evictor_state { EVICTOR_IDLE, EVICTOR_TRIMMING, EVICTOR_MEASURING };
 /* Directories whose disk usage is added up. */
 struct portion {
     char *uid;
+    char *container; /* NULL: it is not the portion of one container */
     char **directories;
     size_t directory_count;
-    uint64_t limit; /* 0: none; the usage only ranks the pod */
+    uint64_t limit; /* 0: none; the usage only ranks the pod, or names the container in a message */
     char *over;     /* the eviction message if the limit is exceeded */
     struct runtime_layer_usage used;
-    const char *signal; /* the limit's name in a kubelet's metrics */
+    uint64_t exempt_bytes; /* the part of `used` that does not count for the limit */
+    const char *signal;    /* the limit's name in a kubelet's metrics */
 };
 
 struct evictor {
@@ -65,7 +68,6 @@ struct evictor {
 };
 
 static const char *const limit_signals[] = {"emptydirfs.limit", "ephemeralcontainerfs.limit", "ephemeralpodfs.limit"};
-static const char *const resource_names[] = {"memory", "ephemeral-storage", "inodes", "pids"};
 
 /* A deleted pod counts too: it may use up a resource during a long grace period. */
 static bool is_candidate(const struct pod_worker *w)
@@ -80,9 +82,9 @@ static struct metric *evictions(const struct evictor *e, const char *signal)
     return metrics_counter(e->a->metrics, name, "Pods evicted by the node.");
 }
 
-/* `t` is NULL if the pod exceeds its own limit. */
-static void evict(struct evictor *e, const char *uid, const char *signal, const char *why,
-                  const struct eviction_threshold *t)
+/* `annotations` is NULL if the pod exceeds its own limit. */
+static void evict(struct evictor *e, const char *uid, const char *signal, const char *why, int64_t grace_ms,
+                  const struct json *annotations)
 {
     struct pod_worker *w = map_get(&e->a->workers, slice_str(uid));
     if (!is_candidate(w))
@@ -90,7 +92,7 @@ static void evict(struct evictor *e, const char *uid, const char *signal, const 
 
     log_warn(e->a->env->log, "evicting a pod", "uid=%s why=%s", uid, why);
     metric_add(evictions(e, signal), 1);
-    pod_worker_evict(w, why, t != NULL && t->soft ? e->soft_grace_ms : 0, t == NULL);
+    pod_worker_evict(w, why, grace_ms, annotations);
 
     e->evicted_ms = clock_monotonic_ms(&e->a->env->clock);
     e->deferred_ms = 0;
@@ -147,13 +149,18 @@ static void rank(struct victim *first, const struct pod_worker *w, enum eviction
         *first = (struct victim){p->uid, one};
 }
 
-static void print_amount(uint64_t amount, enum eviction_resource r, struct buf *out)
+/* 0: it is not measured. */
+static uint64_t container_usage(const struct evictor *e, const struct pod_worker *w, const char *name,
+                                enum eviction_resource kind)
 {
-    struct quantity q = {(__int128)amount * 1000000000,
-                         r == EVICTION_INODES || r == EVICTION_PIDS ? QUANTITY_DECIMAL : QUANTITY_BINARY};
-    if (q.format == QUANTITY_BINARY)
-        q.nano -= q.nano % ((__int128)1024 * 1000000000);
-    quantity_print(q, out);
+    struct usage_reading r = {0};
+    if (kind == EVICTION_MEMORY && pod_worker_runs(w, name) && stats_read_container_memory(e->a, w, name, &r))
+        return r.memory_bytes;
+
+    for (const struct portion *p = e->portions; kind == EVICTION_DISK && p < e->portions + e->count; p++)
+        if (p->container != NULL && strcmp(p->container, name) == 0 && strcmp(p->uid, pod_worker_uid(w)) == 0)
+            return p->used.bytes;
+    return 0;
 }
 
 static void evict_for(struct evictor *e, const struct eviction_threshold *t, const struct victim *victim)
@@ -161,18 +168,17 @@ static void evict_for(struct evictor *e, const struct eviction_threshold *t, con
     if (victim->uid == NULL)
         return;
 
-    const struct eviction_reading *r = &e->readings[t->resource];
-    const enum eviction_resource kind = eviction_kind(t->resource);
-    SCOPED(buf_release) struct buf wanted = {0}, left = {0}, used = {0}, requested = {0};
-    print_amount(eviction_amount(t, r->capacity), kind, &wanted);
-    print_amount(r->available, kind, &left);
-    print_amount(victim->rank.used, kind, &used);
-    print_amount(victim->rank.requested, kind, &requested);
-    SCOPED_TEXT char *why =
-        mem_printf("The node was low on resource: %s. Threshold quantity: %s, available: %s. The pod was using %s, "
-                   "request is %s. ",
-                   resource_names[kind], wanted.data, left.data, used.data, requested.data);
-    evict(e, victim->uid, t->signal, why, t);
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    const struct pod_worker *w = map_get(&e->a->workers, slice_str(victim->uid));
+    const struct pod *p = pod_worker_pod(w);
+    uint64_t *used = json_doc_alloc(d, p->own_count * sizeof *used);
+    for (size_t i = 0; i < p->own_count; i++)
+        used[i] = container_usage(e, w, p->containers[i].name, eviction_kind(t->resource));
+
+    SCOPED(buf_release) struct buf why = {0};
+    const struct eviction_case facts = {t, e->readings[t->resource], p, victim->rank, used};
+    const struct json *annotations = eviction_message(&facts, d, &why);
+    evict(e, victim->uid, t->signal, why.data, t->soft ? e->soft_grace_ms : 0, annotations);
     e->images_gone = false;
 }
 
@@ -208,6 +214,7 @@ static void portions_free(struct evictor *e)
 {
     for (size_t i = 0; i < e->count; i++) {
         mem_free(e->portions[i].uid);
+        mem_free(e->portions[i].container);
         for (size_t k = 0; k < e->portions[i].directory_count; k++)
             mem_free(e->portions[i].directories[k]);
         mem_free((void *)e->portions[i].directories);
@@ -262,19 +269,23 @@ static void add_volumes(struct evictor *e, const struct pod *p)
 static void add_containers(struct evictor *e, const struct pod_worker *w)
 {
     const struct pod *p = pod_worker_pod(w);
-    struct json_iterator i = json_iterate(json_at(p->tree, "spec.containers"));
-    while (json_next(&i)) {
-        const struct json *size = json_at(i.value, "resources.limits.ephemeral-storage");
-        const char *name = json_string(json_get(i.value, "name")).data;
-        if (limit_of(size) == 0 || name == NULL || !pod_worker_runs(w, name))
+    const bool lacks_space = e->due != NULL && eviction_kind(e->due->resource) == EVICTION_DISK;
+    const bool has_image_disk = e->readings[EVICTION_IMAGE_DISK].capacity != e->readings[EVICTION_DISK].capacity;
+    for (const struct pod_container *c = p->containers; c < p->containers + p->own_count; c++) {
+        const struct json *size = c->init && !c->sidecar ? NULL : json_at(c->wanted.tree, "limits.ephemeral-storage");
+        const char *name = c->name;
+        if ((limit_of(size) == 0 && !lacks_space) || !pod_worker_runs(w, name))
             continue;
+
         struct portion *one = add(e, p, limit_signals[1], limit_of(size),
                                   mem_printf("Container %s exceeded its local ephemeral storage limit \"%.*s\". ", name,
                                              SLICE_ARGS(json_string(size))));
         add_directory(one, agent_runtime_attempt_directory(e->a, w, name));
         add_directory(one, kubelet_pod_messages(e->a->root, p->uid, name)); /* a file counts in part for each link */
         add_directory(one, runtime_log_directory(e->a->root, p->namespace, p->name, p->uid, name));
+        one->container = mem_strdup(name);
         one->used = agent_runtime_layers(e->a, p->uid, name);
+        one->exempt_bytes = has_image_disk ? one->used.bytes : 0; /* as under a kubelet */
     }
 }
 
@@ -304,12 +315,17 @@ static void add_pod_limit(struct evictor *e, const struct pod_worker *w)
     all->used = agent_runtime_layers(e->a, p->uid, NULL);
 }
 
-/* Whether `r` is on the file system of the due threshold. Device numbers would not show that for Btrfs subvolumes. */
-static bool shares_shortage(const struct evictor *e, enum eviction_resource r)
+/* Whether `r` is on the file system of the threshold. Device numbers would not show that for Btrfs subvolumes. */
+static bool shares_shortage(const struct evictor *e, const struct eviction_threshold *t, enum eviction_resource r)
 {
     const struct eviction_reading *one = &e->readings[r];
-    return one->capacity == e->readings[e->due->resource].capacity &&
-           one->available < eviction_amount(e->due, one->capacity);
+    return one->capacity == e->readings[t->resource].capacity && one->available < eviction_amount(t, one->capacity);
+}
+
+static bool images_share_shortage(const struct evictor *e, const struct eviction_threshold *t)
+{
+    const bool inodes = eviction_kind(t->resource) == EVICTION_INODES;
+    return shares_shortage(e, t, inodes ? EVICTION_IMAGE_INODES : EVICTION_IMAGE_DISK);
 }
 
 /* The ranking counts all that an eviction frees on the short file system. A container often crashes when it has
@@ -319,11 +335,11 @@ static void add_ranking(struct evictor *e, const struct pod *p)
     const bool inodes = eviction_kind(e->due->resource) == EVICTION_INODES;
     struct portion *all = add(e, p, NULL, 0, NULL);
 
-    if (e->a->cri == NULL || shares_shortage(e, inodes ? EVICTION_INODES : EVICTION_DISK)) {
+    if (e->a->cri == NULL || shares_shortage(e, e->due, inodes ? EVICTION_INODES : EVICTION_DISK)) {
         add_directory(all, mem_printf("%s/run/%s", e->a->root, p->uid));
         add_files_outside(e, all, p);
     }
-    if (shares_shortage(e, inodes ? EVICTION_IMAGE_INODES : EVICTION_IMAGE_DISK))
+    if (images_share_shortage(e, e->due))
         all->used = agent_runtime_layers(e->a, p->uid, NULL);
 }
 
@@ -360,7 +376,7 @@ static void evict_by_files(struct evictor *e)
 {
     struct victim first = {0};
     for (const struct portion *p = e->portions; p < e->portions + e->count; p++) {
-        if (p->limit > 0)
+        if (p->limit > 0 || p->container != NULL)
             continue;
         rank(&first, map_get(&e->a->workers, slice_str(p->uid)), e->due->resource,
              eviction_kind(e->due->resource) == EVICTION_INODES ? p->used.inodes : p->used.bytes);
@@ -410,8 +426,8 @@ static void apply_measurement(struct evictor *e, struct slice lines)
             p->used.bytes += usage.bytes.used;
             p->used.inodes += usage.inodes.used;
         }
-        if (p->limit > 0 && p->used.bytes > p->limit)
-            evict(e, p->uid, p->signal, p->over, NULL);
+        if (p->limit > 0 && p->used.bytes - p->exempt_bytes > p->limit)
+            evict(e, p->uid, p->signal, p->over, 0, NULL);
     }
 
     if (e->due != NULL && is_still_short(e) && !awaits_clean_up(e))
@@ -506,7 +522,7 @@ static void free_files(struct evictor *e, const struct eviction_threshold *due)
         loop_timer_start(&e->a->env->loop, &e->timer, LAYERS_WAIT_MS);
         return;
     }
-    if (eviction_kind(due->resource) != EVICTION_DISK || !shares_shortage(e, EVICTION_DISK)) {
+    if (eviction_kind(due->resource) != EVICTION_DISK || !shares_shortage(e, due, EVICTION_DISK)) {
         count_files(e, due);
         return;
     }
@@ -545,10 +561,12 @@ static void read_all(struct evictor *e)
     e->readings[EVICTION_IMAGE_INODES] = (struct eviction_reading){u.inodes_free, u.inodes_total};
 }
 
-/* The kept data of deleted volumes goes before a running pod does. */
+/* Unused images and the kept data of deleted volumes go before a running pod does. */
 static bool awaits_reclaim(const struct evictor *e, uint64_t now_ms)
 {
-    return now_ms - e->images_gone_ms < RECLAIM_WAIT_MS && volume_reclaim_frees_space(e->a->reclaim);
+    const uint64_t waited_ms = now_ms - e->images_gone_ms;
+    return (waited_ms < FILES_FREED_MS && agent_runtime_is_collecting(e->a)) ||
+           (waited_ms < RECLAIM_WAIT_MS && volume_reclaim_frees_space(e->a->reclaim));
 }
 
 static void announce(struct evictor *e, const struct eviction_threshold *due, uint64_t now_ms)
@@ -562,9 +580,10 @@ static void announce(struct evictor *e, const struct eviction_threshold *due, ui
     if (changed && e->a->report != NULL)
         report_changed(e->a->report);
 
+    const struct events_subject node = events_node(e->a->events);
     if (due != NULL && due != e->announced)
-        events_post(e->a->events, &(struct events_subject){"Node", "", e->a->name, e->a->name, NULL}, true,
-                    "EvictionThresholdMet", "Attempting to reclaim %s", resource_names[eviction_kind(due->resource)]);
+        events_post(e->a->events, &node, true, "EvictionThresholdMet", "Attempting to reclaim %s",
+                    eviction_resource_name(due->resource));
     e->announced = due;
 }
 
@@ -581,7 +600,8 @@ static void look(struct timer *timer)
     const bool files = due != NULL && eviction_kind(due->resource) != EVICTION_MEMORY && due->resource != EVICTION_PIDS;
     e->images_gone &= files;
     if (files && !e->images_gone) {
-        agent_runtime_collect_images(e->a);
+        if (images_share_shortage(e, due))
+            agent_runtime_collect_images(e->a);
         e->images_gone = !is_being_freed(e, e->evicted_ms, FILES_FREED_MS); /* a victim still has its images */
         e->images_gone_ms = now_ms;
         e->deferred_ms = 0;

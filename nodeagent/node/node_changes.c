@@ -50,15 +50,18 @@ static void post_status(struct events *events, const struct events_subject *node
 
 void node_changes_post(struct events *events, const struct json *before, const struct json *after)
 {
-    const char *name = json_string_at(after, "metadata.name").data;
-    const struct events_subject node = {"Node", "", name, name, NULL}; /* kubectl describe looks for this UID */
-    if (events == NULL || before == NULL || name == NULL)
+    if (events == NULL)
+        return;
+
+    events_set_node_uid(events, json_string_at(after, "metadata.uid"));
+    const struct events_subject node = events_node(events);
+    if (before == NULL)
         return;
 
     const struct slice old_boot = json_string_at(before, "status.nodeInfo.bootID");
     const struct slice boot = json_string_at(after, "status.nodeInfo.bootID");
     if (old_boot.size > 0 && boot.size > 0 && !slice_equal(old_boot, boot))
-        events_post(events, &node, true, "Rebooted", "Node %s has been rebooted, boot id: %s", name, boot.data);
+        events_post(events, &node, true, "Rebooted", "Node %s has been rebooted, boot id: %s", node.name, boot.data);
 
     const bool is_cordoned = json_bool_at(after, "spec.unschedulable", false);
     if (is_cordoned != json_bool_at(before, "spec.unschedulable", false))

@@ -8,6 +8,8 @@
 #include "common/base.h"
 #include "nodeagent/node/pod_admission.h"
 
+#include <stdio.h>
+
 #include "common/closing.h"
 #include "common/kube/fields.h"
 #include "common/kube/path.h"
@@ -105,21 +107,22 @@ static struct json *node_as_read(const struct pod_admission *m, struct json_doc 
 }
 
 /* The scheduler reuses the resources of a pod that the API omits, or that any client has marked as terminated. */
-static bool is_active(const struct pod_admission *m, const struct pod_worker *w, struct arena *arena)
+static bool is_active(const struct pod_admission *m, const struct pod_worker *w)
 {
     if (pod_worker_is_over(w))
         return false;
     const struct pod *p = pod_worker_pod(w);
-    const struct object *o = informer_get(m->a->pods, slice_str(arena_printf(arena, "%s/%s", p->namespace, p->name)));
+    SCOPED_TEXT char *key = mem_printf("%s/%s", p->namespace, p->name);
+    const struct object *o = informer_get(m->a->pods, slice_str(key));
     return p->is_static || (o != NULL && !o->ended);
 }
 
-static struct pod_admission_verdict evaluate(struct pod_admission *m, const struct pod *p, const struct json *object,
-                                             struct arena *arena)
+/* The node without `p`. */
+static struct pod_admission_node node_for(struct pod_admission *m, const struct pod *p, const struct json *object,
+                                          struct json_doc *d)
 {
     const struct nodeagent *a = m->a;
-    const struct pod **pods = arena_alloc(arena, (a->workers.size + 1) * sizeof(const struct pod *));
-    SCOPED_DOC struct json_doc *d = json_doc_new();
+    const struct pod **pods = json_doc_alloc(d, (a->workers.size + 1) * sizeof(const struct pod *));
     struct pod_admission_node node = {
         .object = object,
         .plugin_resources = json_get(devices_resources(a->devices, d), "capacity"),
@@ -132,8 +135,16 @@ static struct pod_admission_verdict evaluate(struct pod_admission *m, const stru
     };
     struct map_entry *e;
     for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
-        if (is_active(m, e->value, arena))
+        if (pod_worker_pod(e->value) != p && is_active(m, e->value))
             pods[node.pod_count++] = pod_worker_pod(e->value);
+    return node;
+}
+
+static struct pod_admission_verdict evaluate(struct pod_admission *m, const struct pod *p, const struct json *object,
+                                             struct arena *arena)
+{
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    const struct pod_admission_node node = node_for(m, p, object, d);
     return pod_admission_decide(p, &node, arena);
 }
 
@@ -432,6 +443,28 @@ void pod_admission_static(struct pod_admission *m, const struct pod *p)
         (void)preempt(m, p, &v); /* a static pod does not wait for the victims */
     }
     arena_clear(&arena);
+}
+
+enum pod_resize pod_admission_resize(struct pod_admission *m, const struct pod *p, enum pod_resize by_room, char *why)
+{
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    struct json *object = pod_admission_node_object(m, d);
+    if (by_room == POD_RESIZE_INFEASIBLE || object == NULL || m->a->close.begun || !informer_synced(m->a->pods))
+        return by_room;
+
+    SCOPED(arena_clear) struct arena arena = {0};
+    report_put_allocatable(d, json_ensure_object(d, object, "status"), &m->a->report_options.facts);
+    const struct pod_admission_node node = node_for(m, p, object, d);
+    const struct pod_admission_verdict v =
+        pod_admission_decide_resize(p, &node, by_room == POD_RESIZE_DEFERRED, &arena);
+    if (v.reason == NULL) {
+        (void)preempt(m, p, &v); /* the worker asks again */
+        return by_room;
+    }
+
+    if (by_room == POD_RESIZE_GRANTED)
+        (void)snprintf(why, ERR_MESSAGE_MAX, "%s", v.message);
+    return POD_RESIZE_DEFERRED;
 }
 
 /* --- life cycle --- */

@@ -7,6 +7,7 @@
 #include "common/base.h"
 #include "common/kube/object.h"
 #include "nodeagent/pod/pod_spec.h"
+#include "nodeagent/worker/pod_resize.h"
 
 struct pod_admission;
 struct nodeagent;
@@ -22,6 +23,9 @@ void pod_admission_gone(struct pod_admission *m, const char *uid);
 bool pod_admission_refuse(struct pod_admission *m, const struct object *o, const struct err *why);
 /* A new static pod is never rejected, but it may preempt other pods. */
 void pod_admission_static(struct pod_admission *m, const struct pod *p);
+/* Takes the verdict of pod_resize_decide and its `why`, and returns the final one. A critical pod may preempt others.
+ * `m` may be NULL. */
+enum pod_resize pod_admission_resize(struct pod_admission *m, const struct pod *p, enum pod_resize by_room, char *why);
 void pod_admission_wake(struct pod_admission *m); /* the list of pods is complete, or a pod has terminated */
 
 struct json *pod_admission_node_object(const struct pod_admission *m, struct json_doc *d); /* NULL: not known */

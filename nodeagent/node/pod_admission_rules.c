@@ -366,3 +366,13 @@ struct pod_admission_verdict pod_admission_decide(const struct pod *p, const str
             break;
     return r.verdict;
 }
+
+struct pod_admission_verdict pod_admission_decide_resize(const struct pod *p, const struct pod_admission_node *node,
+                                                         bool lacks_room, struct arena *arena)
+{
+    struct review r = {.pod = p, .node = node, .arena = arena, .critical = eviction_spares(p)};
+    const bool is_admissible = check_pressure(&r) && check_affinity(&r) && check_taints(&r);
+    if (is_admissible && lacks_room && r.critical && check_resources(&r))
+        (void)check_preemption(&r); /* the verdict has the result */
+    return r.verdict;
+}

@@ -26,5 +26,9 @@ struct pod_admission_verdict {
 /* The verdict lives in `arena`. */
 struct pod_admission_verdict pod_admission_decide(const struct pod *p, const struct pod_admission_node *node,
                                                   struct arena *arena);
+/* For the requested resize of a pod that is not among the node's `pods`. A reason defers it. pod_resize_decide checks
+ * the resources: if they are short, pass `lacks_room`, and a critical pod gets victims. */
+struct pod_admission_verdict pod_admission_decide_resize(const struct pod *p, const struct pod_admission_node *node,
+                                                         bool lacks_room, struct arena *arena);
 
 #endif

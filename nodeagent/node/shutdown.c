@@ -168,7 +168,7 @@ void shutdown_pod_came(struct shutdown *s, struct pod_worker *w)
 
 static void announce(const struct shutdown *s, const char *message)
 {
-    const struct events_subject node = {"Node", "", s->a->name, s->a->name, NULL};
+    const struct events_subject node = events_node(s->a->events);
     events_post(s->a->events, &node, false, "Shutdown", "%s", message);
     if (s->a->report != NULL)
         report_changed(s->a->report);

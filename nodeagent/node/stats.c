@@ -231,6 +231,14 @@ bool stats_read_pod_memory(const struct nodeagent *a, const struct pod *p, struc
     return read_memory(path, &text, ret);
 }
 
+bool stats_read_container_memory(const struct nodeagent *a, const struct pod_worker *w, const char *container,
+                                 struct usage_reading *ret)
+{
+    SCOPED(buf_release) struct buf text = {0};
+    SCOPED_TEXT char *path = agent_runtime_cgroup(a, w, container);
+    return read_memory(path, &text, ret);
+}
+
 bool stats_count_processes(const char *cgroup, struct buf *text, uint64_t *ret)
 {
     buf_reset(text);

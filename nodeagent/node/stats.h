@@ -23,6 +23,8 @@ void stats_measure_system(struct stats *s, struct usage_report *ret); /* the age
 void stats_measure_pod(struct stats *s, const struct pod_worker *w, struct usage_report *ret);
 /* Reads the cgroup of a pod, or that of all pods if `p` is NULL. False: that failed. */
 bool stats_read_pod_memory(const struct nodeagent *a, const struct pod *p, struct usage_reading *ret);
+bool stats_read_container_memory(const struct nodeagent *a, const struct pod_worker *w, const char *container,
+                                 struct usage_reading *ret);
 bool stats_count_processes(const char *cgroup, struct buf *text, uint64_t *ret); /* `text` is scratch space */
 /* Puts /proc/PID/net/dev of the pod's sandbox into `text`. False: it cannot be read, or the pod uses the node's
  * network. */

@@ -30,7 +30,7 @@ struct posting {
 struct events {
     struct env *env;
     struct kube_client *client;
-    char *component, *host;
+    char *component, *host, *node_uid;
     struct map remembered; /* subject, reason and message → struct remembered */
     struct list queue;     /* of those that are not sent yet */
     struct fair_pool places;
@@ -163,13 +163,16 @@ static struct remembered *remember(struct events *e, const char *key)
     return r;
 }
 
-static void post(struct events *e, const struct events_subject *s, const struct event_facts *facts, int64_t count)
+static void post(struct events *e, const struct events_subject *s, const struct event_facts *facts, int64_t count,
+                 const struct json *annotations)
 {
     struct posting *p = posting_new(e, s);
     if (p == NULL)
         return;
     struct json_doc *d = json_doc_new();
     struct json *event = event_new(d, subject_object(d, s), facts);
+    if (annotations != NULL)
+        json_set(d, json_get(event, "metadata"), "annotations", json_copy(d, annotations));
     if (count > 1) {
         char now[TIME_TEXT_MAX];
         time_format(clock_wall_ms(&e->env->clock) * 1000, 0, now);
@@ -218,13 +221,30 @@ void events_post(struct events *e, const struct events_subject *s, bool warning,
     va_start(arguments, format);
     (void)vsnprintf(message, sizeof message, format, arguments);
     va_end(arguments);
+    events_post_annotated(e, s, warning, reason, message, NULL);
+}
+
+void events_post_annotated(struct events *e, const struct events_subject *s, bool warning, const char *reason,
+                           const char *message, const struct json *annotations)
+{
     const struct remembered *r = admit(e, s, reason, message);
     if (r == NULL)
         return;
     const struct event_facts facts = {.component = e->component, .host = e->host, .type = warning ? "Warning" : "Normal",
                                       .reason = reason, .message = message, .field_path = s->field_path,
                                       .wall_us = r->first_us, .salt = r->salt};
-    post(e, s, &facts, r->count);
+    post(e, s, &facts, r->count, annotations);
+}
+
+struct events_subject events_node(const struct events *e)
+{
+    return (struct events_subject){"Node", "", e->host, e->node_uid != NULL ? e->node_uid : e->host, NULL};
+}
+
+void events_set_node_uid(struct events *e, struct slice uid)
+{
+    mem_free(e->node_uid);
+    e->node_uid = mem_slice_dup(uid);
 }
 
 struct events *events_new(struct env *env, struct kube_client *client, const char *component, const char *host)
@@ -251,5 +271,6 @@ void events_free(struct events *e)
     forget_all(e);
     mem_free(e->component);
     mem_free(e->host);
+    mem_free(e->node_uid);
     mem_free(e);
 }

@@ -27,6 +27,12 @@ struct events_subject {
 struct events *events_new(struct env *env, struct kube_client *client, const char *component, const char *host);
 void events_post(struct events *e, const struct events_subject *s, bool warning, const char *reason, const char *format, ...)
     PRINTF_ARGS(5, 6);
+/* `annotations` is an object, or NULL. */
+void events_post_annotated(struct events *e, const struct events_subject *s, bool warning, const char *reason,
+                           const char *message, const struct json *annotations);
+/* The Node as a subject. Its name stands for the UID until that is set; `kubectl describe` looks for both. */
+struct events_subject events_node(const struct events *e);
+void events_set_node_uid(struct events *e, struct slice uid);
 /* No call is open any more (the client is closed). */
 void events_free(struct events *e);
 

@@ -358,6 +358,17 @@ static bool withholds_outcome(const struct builder *b)
            (!pod_is_finished(b->pod, b->observed) || b->observed->devices_held);
 }
 
+static void put_sandbox_condition(struct builder *b, struct json *conditions)
+{
+    const bool is_ready = b->observed->sandbox == POD_SANDBOX_READY;
+    bool had_sandbox = b->observed->sandbox == POD_SANDBOX_ENDED || b->observed->address[0] != '\0';
+    for (size_t i = 0; i < b->pod->container_count; i++)
+        had_sandbox |= b->observed->containers[i].attempts > 0;
+
+    const char *why = had_sandbox ? "pod sandbox is not ready" : "no pod sandbox exists";
+    put_condition(b, conditions, "PodReadyToStartContainers", is_ready, is_ready ? "" : "PodSandboxNotReady", is_ready ? "" : why);
+}
+
 static void put_conditions(struct builder *b, struct json *status, const char *phase)
 {
     struct json *conditions = json_new_array(b->d);
@@ -365,7 +376,7 @@ static void put_conditions(struct builder *b, struct json *status, const char *p
     const bool over = strcmp(phase, "Succeeded") == 0, can_restart = pod_can_restart_all(b->pod);
     const bool was_initialized = slice_is(json_string_at(condition_find(b->o->previous, "Initialized"), "status"), "True");
     const bool initialized = pod_init_done(b->pod, b->observed) || was_initialized;
-    put_condition(b, conditions, "PodReadyToStartContainers", b->observed->sandbox == POD_SANDBOX_READY, "", "");
+    put_sandbox_condition(b, conditions);
     unready(b, true, "incomplete", &message);
     put_condition(b, conditions, "Initialized", initialized,
                   !initialized ? "ContainersNotInitialized" : over ? "PodCompleted" : "",

@@ -23,6 +23,7 @@ void pod_observe_start(const struct pod_container *spec, struct pod_observed_con
 {
     TRANSITION(c->state, FROM(POD_CONTAINER_NEW, POD_CONTAINER_ENDED), POD_CONTAINER_RUNNING);
     c->image_hash = hash_bytes(slice_str(spec->image));
+    c->image_id_hash = hash_bytes(slice_str(call->image_id));
     c->sized = pod_container_limits(spec);
     c->size_unknown = false;
     c->attempts = call->attempt + 1;

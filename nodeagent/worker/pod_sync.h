@@ -57,6 +57,7 @@ struct pod_observed_container {
     bool initialized;                        /* of an init container: those behind it may start in this sandbox, whatever its state is */
     bool started, ready;                     /* as far as its probes say; both hold where it has none */
     uint64_t image_hash;                     /* of the image's name that it was started with; 0: not known */
+    uint64_t image_id_hash;                  /* of the runtime's ID of that image; 0: not known */
     struct pod_resources sized;              /* what its cgroup has; without `tree` */
     bool size_unknown;                       /* an earlier agent has not told */
     char kill_reason[64];                    /* why it must end though the pod goes on; "" when it need not */

@@ -400,7 +400,7 @@ void pod_worker_update(struct pod_worker *w, struct pod *p)
     worker_wake(w);
 }
 
-void pod_worker_end(struct pod_worker *w, const char *reason, const char *why, int64_t grace_ms)
+static void end(struct pod_worker *w, const char *reason, const char *why, int64_t grace_ms, const struct json *annotations)
 {
     if (w->pod == NULL || w->gone || w->observed.expired)
         return;
@@ -409,7 +409,9 @@ void pod_worker_end(struct pod_worker *w, const char *reason, const char *why, i
     w->observed.stop_by_ms = worker_now_ms(w) + (uint64_t)MAX(grace_ms, POD_GRACE_MS_MIN);
     (void)snprintf(w->observed.evicted, sizeof w->observed.evicted, "%s", why);
     w->observed.evicted_reason = reason;
-    worker_event(w, NULL, true, reason, "%s", why);
+    const struct events_subject subject = worker_events_subject(w, NULL, NULL, 0);
+    if (!w->closing)
+        events_post_annotated(w->o->events, &subject, true, reason, why, annotations);
 
     (void)worker_cleanup_record(w, NULL); /* worker_cleanup_done tries again */
     worker_cleanup_observe(w);
@@ -418,11 +420,16 @@ void pod_worker_end(struct pod_worker *w, const char *reason, const char *why, i
     worker_wake(w);
 }
 
-void pod_worker_evict(struct pod_worker *w, const char *why, int64_t grace_ms, bool is_over_own_limit)
+void pod_worker_end(struct pod_worker *w, const char *reason, const char *why, int64_t grace_ms)
+{
+    end(w, reason, why, grace_ms, NULL);
+}
+
+void pod_worker_evict(struct pod_worker *w, const char *why, int64_t grace_ms, const struct json *annotations)
 {
     ASSERT(!pod_worker_is_over(w));
-    w->observed.is_over_own_limit = is_over_own_limit;
-    pod_worker_end(w, POD_STATUS_EVICTED, why, grace_ms);
+    w->observed.is_over_own_limit = annotations == NULL;
+    end(w, POD_STATUS_EVICTED, why, grace_ms, annotations);
 }
 
 void pod_worker_halt(struct pod_worker *w, int64_t grace_ms)

@@ -63,14 +63,15 @@ void pod_worker_ended(struct pod_worker *w, const char *container, unsigned atte
 
 /* The pod fails, and ends within `grace_ms` or its own grace period, whichever is shorter. `reason`, a literal, is its status's. */
 void pod_worker_end(struct pod_worker *w, const char *reason, const char *why, int64_t grace_ms);
-/* The same for an eviction. */
-void pod_worker_evict(struct pod_worker *w, const char *why, int64_t grace_ms, bool is_over_own_limit);
+/* The same for an eviction. `annotations` are for its Event; NULL: the pod is over its own limit. */
+void pod_worker_evict(struct pod_worker *w, const char *why, int64_t grace_ms, const struct json *annotations);
 /* Its containers stop within the same time, but the pod does not fail. After the next boot its restart policy applies. */
 void pod_worker_halt(struct pod_worker *w, int64_t grace_ms);
 
 struct pod_resize_rival pod_worker_rival(const struct pod_worker *w);
 bool pod_worker_has_sandbox(const struct pod_worker *w);
 const char *pod_worker_addresses(const struct pod_worker *w); /* of its running sandbox (host/addresses.h), or "" */
+bool pod_worker_needs_image(const struct pod_worker *w, const char *id); /* a container has used it, and the pod may go on */
 bool pod_worker_is_over(const struct pod_worker *w);          /* Succeeded, Failed, or about to be */
 bool pod_worker_is_being_evicted(const struct pod_worker *w); /* and still has something of the node */
 bool pod_worker_is_ending(const struct pod_worker *w);        /* the same, or the API is just being told; also if it is halted */

@@ -37,7 +37,7 @@ static void on_fetched(struct pod_fetch *f)
     if (w->action.kind == POD_FETCH)
         w->observed.containers[w->action.index].fetched = true;
     if (w->action.kind == POD_GET_IMAGE)
-        worker_images_fetched(w);
+        w->images.has_credentials = true;
     worker_step(w);
     worker_check_closed(w);
 }

@@ -43,6 +43,7 @@ void pod_worker_found(struct pod_worker *w, const struct runtime_found *f)
     c->of_earlier_boot = f->of_earlier_boot;
     c->started_ms = f->started_ms;
     c->image_hash = f->image == NULL ? 0 : hash_bytes(slice_str(f->image));
+    c->image_id_hash = hash_bytes(slice_str(f->image_id));
     if (!f->running)
         pod_observe_exit(c, &f->exit);
     (void)snprintf(c->container_id, sizeof c->container_id, "%s", f->container_id);
@@ -57,6 +58,20 @@ void worker_found_ended(struct pod_worker *w, const char *container, unsigned at
             w->found.attempts[i].as.state = POD_CONTAINER_ENDED;
             pod_observe_exit(&w->found.attempts[i].as, exit);
         }
+}
+
+/* Before the pods are listed, only the attempts that were found on the disk are known. */
+bool pod_worker_needs_image(const struct pod_worker *w, const char *id)
+{
+    const uint64_t hash = hash_bytes(slice_str(id));
+    for (size_t i = 0; i < w->found.count; i++)
+        if (w->found.attempts[i].as.image_id_hash == hash)
+            return true;
+
+    for (size_t i = 0; w->pod != NULL && i < w->pod->own_count; i++)
+        if (w->observed.containers[i].image_id_hash == hash)
+            return !w->gone && !pod_is_over_for_good(w->pod, &w->observed);
+    return false;
 }
 
 static void found_release(struct pod_worker *w)

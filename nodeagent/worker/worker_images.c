@@ -19,10 +19,13 @@ void worker_images_get(struct pod_worker *w)
     worker_call_runtime(w);
 }
 
-void worker_images_fetched(struct pod_worker *w)
+/* Many pods name a Secret that exists only in some clusters, and do not need it. */
+static void blame_missing_secrets(struct pod_worker *w, const char *reason)
 {
+    if (strcmp(reason, "ErrImagePull") != 0 || w->data.fetched == NULL)
+        return;
+
     const char *missing = credentials_missing(w->pod, w->data.fetched);
-    w->images.has_credentials = true;
     if (missing != NULL)
         worker_event(w, NULL, true, "FailedToRetrieveImagePullSecret",
                      "Unable to retrieve some image pull secrets (%s); attempting to pull the image may not succeed.",
@@ -69,6 +72,7 @@ void worker_images_got(struct pod_worker *w, int status, const struct err *why)
                      why->message);
     bool pulling = strncmp(why->message, "failed to pull", 14) == 0; /* the message needs no prefix */
     worker_event(w, spec->name, true, "Failed", "%s%s", pulling ? "F" : "Error: ", why->message + (pulling ? 1 : 0));
+    blame_missing_secrets(w, c->reason);
 }
 
 /* The sandbox mounts image volumes, so all containers wait for a volume's image as they would for their own. */
@@ -85,6 +89,8 @@ void worker_images_got_for_volumes(struct pod_worker *w, int status, const struc
             worker_containers_set_reason(c, "", "");
         }
     }
+    if (failed != NULL)
+        blame_missing_secrets(w, pull_reason(status, failed->pull));
     mem_free(w->images.unpulled);
     w->images.unpulled = failed == NULL ? NULL : mem_strdup(failed->path);
 }

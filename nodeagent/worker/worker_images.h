@@ -14,7 +14,6 @@ struct worker_images {
 };
 
 void worker_images_get(struct pod_worker *w);
-void worker_images_fetched(struct pod_worker *w);
 void worker_images_pulling(void *worker);
 void worker_images_got(struct pod_worker *w, int status, const struct err *why);
 void worker_images_got_for_volumes(struct pod_worker *w, int status, const struct err *why);

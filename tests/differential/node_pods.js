@@ -222,6 +222,7 @@ each(
     ports: { 'net.ipv4.ip_local_port_range': '2000 3000', 'net.ipv4.ip_local_reserved_ports': '2500' },
     unprivileged: { 'net.ipv4.ip_unprivileged_port_start': '100', 'net.ipv4.ping_group_range': '5 6' },
     buffers: { 'net.ipv4.tcp_rmem': '4096 8192 16384', 'net.ipv4.tcp_wmem': '4096 8192 16384' },
+    latency: { 'net.ipv4.tcp_slow_start_after_idle': '0', 'net.ipv4.tcp_notsent_lowat': '16384' },
     keepalive: {
       'net.ipv4.tcp_keepalive_time': '61',
       'net.ipv4.tcp_keepalive_intvl': '7',

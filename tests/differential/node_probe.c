@@ -201,6 +201,8 @@ static void facts(char **argv)
                                           "net/ipv4/tcp_fin_timeout",
                                           "net/ipv4/tcp_rmem",
                                           "net/ipv4/tcp_wmem",
+                                          "net/ipv4/tcp_slow_start_after_idle",
+                                          "net/ipv4/tcp_notsent_lowat",
                                           "net/core/somaxconn"};
     static const char *const paths[] = {"/", "/etc/hosts", "/etc/hostname", "/etc/resolv.conf", "/sys/fs/cgroup"};
     process_facts(argv);

@@ -18,6 +18,7 @@ void agent_runtime_processes(UNUSED const struct nodeagent *a, UNUSED void (*eac
 {
 }
 void agent_runtime_collect_images(UNUSED struct nodeagent *a) {}
+bool agent_runtime_is_collecting(UNUSED const struct nodeagent *a) { return false; }
 const char *agent_runtime_problem(UNUSED const struct nodeagent *a) { return NULL; }
 const char *agent_runtime_network_problem(UNUSED const struct nodeagent *a) { return NULL; }
 void agent_runtime_metrics(UNUSED const struct nodeagent *a, UNUSED struct buf *out) {}

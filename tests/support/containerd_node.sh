@@ -78,4 +78,5 @@ if [ ! -e "$folder/imported" ]; then
     touch "$folder/imported"
 fi
 # The imported images cannot be pulled again, so a full disk of the machine must not cost them.
-exec nsenter -t "$(cat "$folder/mounts.pid")" -m --wd="$PWD" "$real" --image-gc-high-threshold 100 "$@" --container-runtime-endpoint "unix://$folder/sock"
+exec nsenter -t "$(cat "$folder/mounts.pid")" -m --wd="$PWD" "$real" --image-gc-high-threshold "${CONTAINERD_GC_PERCENT:-100}" \
+    "$@" --container-runtime-endpoint "unix://$folder/sock"

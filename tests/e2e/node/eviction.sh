@@ -25,6 +25,9 @@ kubectl create -f - >/dev/null <<'JSON' || fail "create"
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "sidecar"}, "spec": {"terminationGracePeriodSeconds": 0, "initContainers": [{"name": "side", "image": "keelson/demo:1",
   "restartPolicy": "Always", "resources": {"limits": {"ephemeral-storage": "100Mi"}}, "command": ["sh", "-c", "head -c 12000000 /dev/zero >/f; exec sleep 1000"]}],
  "containers": [{"name": "main", "image": "keelson/demo:1", "resources": {"limits": {"ephemeral-storage": "5Mi"}}, "command": ["sleep", "1000"]}]}},
+{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "side-writer"}, "spec": {"initContainers": [{"name": "side", "image": "keelson/demo:1",
+  "restartPolicy": "Always", "resources": {"limits": {"ephemeral-storage": "1Mi"}}, "command": ["sh", "-c", "head -c 3000000 /dev/zero >/f; exec sleep 1000"]}],
+ "containers": [{"name": "main", "image": "keelson/demo:1", "resources": {"limits": {"ephemeral-storage": "200Mi"}}, "command": ["sleep", "1000"]}]}},
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "prepared"}, "spec": {"terminationGracePeriodSeconds": 0, "volumes": [{"name": "v", "emptyDir": {}}],
  "initContainers": [{"name": "fill", "image": "keelson/demo:1", "volumeMounts": [{"name": "v", "mountPath": "/v"}],
   "resources": {"limits": {"ephemeral-storage": "100Mi"}}, "command": ["sh", "-c", "head -c 12000000 /dev/zero >/v/f"]}],
@@ -37,6 +40,7 @@ kubectl create -f - >/dev/null <<'JSON' || fail "create"
 JSON
 until_true 40 "a volume" evicted hoarder 'Usage of EmptyDir volume "heap" exceeds the limit "1Mi"'
 until_true 40 "a container" evicted writer 'Container main exceeded its local ephemeral storage limit "1Mi"'
+until_true 40 "a sidecar" evicted side-writer 'Container side exceeded its local ephemeral storage limit "1Mi"'
 conditions() { kubectl get pod "$1" -o 'jsonpath={range .status.conditions[*]}{.type}={.status} {end}'; }
 refuse_output "its own limit is no disruption" DisruptionTarget conditions writer
 until_output 40 "so a Job that ignores disruptions fails" "BackoffLimitExceeded" kubectl get job talker -o 'jsonpath={.status.conditions}'
@@ -94,6 +98,11 @@ if on_containerd; then enter=(nsenter -t "$(cat "$CLUSTER_DIR/data/node-1/contai
 "${enter[@]}" "${command[@]}" --eviction-hard 'memory.available<1Pi' 2>"$work/agent.log" &
 helpers+=("$!")
 until_true 40 "the greediest goes first" evicted greedy 'The node was low on resource: memory. Threshold quantity: '
+expect "its container" "Container main was using [0-9]+.i, request is 0, has larger consumption of memory" "$(evicted greedy .)"
+until_output 10 "the Event's annotations" '^main [0-9]+.i memory$' kubectl get events --field-selector reason=Evicted,involvedObject.name=greedy \
+    -o "jsonpath={.items[0].metadata.annotations['offending_containers','offending_containers_usage','starved_resource']}"
+until_output 10 "the Node's Events have its UID" NodeHasInsufficientMemory \
+    kubectl get events --field-selector "involvedObject.uid=$(kubectl get node node-1 -o 'jsonpath={.metadata.uid}')"
 node_is() { [ "$(kubectl get node node-1 -o 'jsonpath={.status.conditions[?(@.type=="MemoryPressure")].status}')" = "$1" ]; }
 until_true 10 "the node says so" node_is True
 expect "the condition" "DisruptionTarget=True" "$(conditions greedy)"

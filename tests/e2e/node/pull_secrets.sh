@@ -35,9 +35,10 @@ until_true 5 "a Secret that is not there" names_lost
 step "with a Secret"
 kubectl create secret docker-registry right --docker-server="$registry" --docker-username=ann --docker-password=sesame >/dev/null || fail "secret"
 unmounted='"volumes": [{"name": "v", "image": {"reference": "missing:1", "pullPolicy": "Never"}}],'
-pod guest '"nodeName": "node-1", "imagePullSecrets": [{"name": "right"}],'"$unmounted" |
+pod guest '"nodeName": "node-1", "imagePullSecrets": [{"name": "right"}, {"name": "lost"}],'"$unmounted" |
     kubectl create -f - >/dev/null || fail "create"
 until_true 20 "the pod's own" runs guest
+refuse_output "a missing Secret that the pull did not need" "FailedToRetrieveImagePullSecret +pod/guest" kubectl get events
 image_id() { kubectl get pod "$1" -o 'jsonpath={.status.containerStatuses[0].imageID}'; }
 expect "imageID is the registry's digest" "^$registry/keelson/demo@$digest$" "$(image_id guest)"
 

@@ -45,3 +45,13 @@ until_output 60 "the controller notices" '^2 40Mi 40Mi$' used
 expect "the kernel's limit" "^$((20 << 20))$" "$(limit large 2>&1)"
 must create -f - <<<"$(pod new 0 160Mi)"
 must wait --for condition=Ready pod/new pod/bystander --timeout "$((90 * patience))s"
+
+step "the resize of a critical pod preempts the pod that has the CPUs"
+must create -n kube-system -f - <<<"$(pod vital 0 20Mi | sed 's/spec: {/&priorityClassName: system-node-critical, /')"
+must wait --for condition=Ready -n kube-system pod/vital --timeout "$((90 * patience))s"
+must patch -n kube-system pod vital --subresource resize \
+    -p "{\"spec\": {\"containers\": [{\"name\": \"c\", \"resources\": $(resources 100m 20Mi)}]}}"
+must wait --for 'jsonpath={..containerStatuses[0].resources.requests.cpu}=100m' -n kube-system pod/vital \
+    --timeout "$((20 * patience))s"
+until_output 30 "the pods" '^Running Failed Running Preempting$' \
+    kubectl get pods -o 'jsonpath={.items[*].status.phase} {.items[*].status.reason}'

@@ -43,7 +43,6 @@ static void write_images(struct arena *a, const char *root)
 }
 
 static bool is_unused(UNUSED void *arg, UNUSED const char *name) { return false; }
-static void set(void *flag) { *(bool *)flag = true; }
 
 /* Stands in for the helper `nodeagent remove PATH...`. */
 static void remove_paths(void *pending, struct proc_run *run)
@@ -53,7 +52,7 @@ static void remove_paths(void *pending, struct proc_run *run)
     *(struct proc_run **)pending = run;
 }
 
-static size_t images_left(unsigned high_percent, unsigned low_percent)
+static size_t images_left(unsigned high_percent, unsigned low_percent, enum image_demand demand)
 {
     char root[] = "/tmp/keelson-collect-XXXXXX";
     struct arena a = {};
@@ -66,9 +65,11 @@ static size_t images_left(unsigned high_percent, unsigned low_percent)
     env.proc = (struct proc){&(struct proc_ops){.run = remove_paths}, &pending};
     struct image_collect *c = image_collect_new(&(struct image_collect_options){
         &env, root, root, root, "nodeagent", {{is_unused, is_unused, NULL}}, high_percent, low_percent});
-    bool is_done = false;
-    image_collect_run(c, set, &is_done);
-    while (!is_done)
+    if (demand == IMAGE_DEMAND_NONE)
+        image_collect_run(c, NULL, NULL);
+    else
+        image_collect_force(c, demand);
+    while (image_collect_is_running(c))
         pending->done(pending, 0, &(struct proc_exit){});
 
     const size_t left = count_images(root);
@@ -81,15 +82,22 @@ static size_t images_left(unsigned high_percent, unsigned low_percent)
 
 static void it_begins_at_the_high_threshold_and_ends_at_the_low_one(UNUSED void **state)
 {
-    assert_int_equal(images_left(91, 50), IMAGES);
-    assert_int_equal(images_left(90, 50), 5);
-    assert_int_equal(images_left(85, 80), 8);
-    assert_int_equal(images_left(85, 79), 7);
-    assert_int_equal(images_left(85, 0), 0);
+    assert_int_equal(images_left(91, 50, IMAGE_DEMAND_NONE), IMAGES);
+    assert_int_equal(images_left(90, 50, IMAGE_DEMAND_NONE), 5);
+    assert_int_equal(images_left(85, 80, IMAGE_DEMAND_NONE), 8);
+    assert_int_equal(images_left(85, 79, IMAGE_DEMAND_NONE), 7);
+    assert_int_equal(images_left(85, 0, IMAGE_DEMAND_NONE), 0);
+}
+
+static void a_failed_pull_costs_one_image_and_pressure_all(UNUSED void **state)
+{
+    assert_int_equal(images_left(100, 99, IMAGE_DEMAND_ONE), IMAGES - 1);
+    assert_int_equal(images_left(100, 99, IMAGE_DEMAND_ALL), 0);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(it_begins_at_the_high_threshold_and_ends_at_the_low_one)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(it_begins_at_the_high_threshold_and_ends_at_the_low_one),
+                                       cmocka_unit_test(a_failed_pull_costs_one_image_and_pressure_all)};
     return RUN_TESTS(tests);
 }

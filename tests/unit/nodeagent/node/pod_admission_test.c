@@ -48,6 +48,7 @@ static void verdicts(void **state)
     static const struct {
         const char *spec, *verdict; /* the reason, or the victims */
         bool memory_pressure, disk_pressure, pid_pressure;
+        bool is_resize, lacks_room;
     } rows[] = {
         {.spec = CPU("100m"), .verdict = ""},
         {.spec = CPU("101m"), .verdict = "OutOfcpu"},
@@ -69,6 +70,9 @@ static void verdicts(void **state)
              "'hostNetwork':true,'securityContext':{'sysctls':[{'name':'net.ipv4.tcp_syncookies','value':'1'}]}," MAIN(
                  ""),
          .verdict = "SysctlForbidden"},
+        {.spec = "'securityContext':{'sysctls':[{'name':'net.ipv4.tcp_notsent_lowat','value':'1'},"
+                 "{'name':'net.ipv4.tcp_slow_start_after_idle','value':'0'}]}," MAIN(""),
+         .verdict = ""},
         {.spec = MAIN(""), .verdict = "Evicted", .memory_pressure = true},
         {.spec = "'tolerations':[{'operator':'Exists'}]," MAIN(""), .verdict = "", .memory_pressure = true},
         {.spec = CPU("1m"), .verdict = "", .memory_pressure = true},
@@ -83,6 +87,11 @@ static void verdicts(void **state)
         {.spec = CRITICAL CPU("650m"), .verdict = "guaranteed small"},
         {.spec = CRITICAL CPU("1001m"), .verdict = "UnexpectedAdmissionError"},
         {.spec = CRITICAL "'nodeSelector':{'disk':'hdd'}," CPU("200m"), .verdict = "NodeAffinity"},
+        {.spec = CPU("1m"), .verdict = "Evicted", .disk_pressure = true, .is_resize = true},
+        {.spec = "'nodeSelector':{'disk':'hdd'}," CPU("1m"), .verdict = "NodeAffinity", .is_resize = true},
+        {.spec = CPU("200m"), .verdict = "", .is_resize = true, .lacks_room = true},
+        {.spec = CRITICAL CPU("200m"), .verdict = "", .is_resize = true}, /* a reduction on an overfull node */
+        {.spec = CRITICAL CPU("200m"), .verdict = "small", .is_resize = true, .lacks_room = true},
     };
     struct arena arena = {0};
     struct json_doc *d = json_doc_new();
@@ -101,7 +110,9 @@ static void verdicts(void **state)
                                                 .pods = (const struct pod *const *)running,
                                                 .pod_count = ARRAY_LEN(running)};
         struct pod *p = pod_of(&arena, "new", rows[i].spec);
-        const struct pod_admission_verdict v = pod_admission_decide(p, &node, &arena);
+        const struct pod_admission_verdict v = rows[i].is_resize
+                                                   ? pod_admission_decide_resize(p, &node, rows[i].lacks_room, &arena)
+                                                   : pod_admission_decide(p, &node, &arena);
         const char *text = v.reason == NULL ? "" : v.reason;
         for (size_t k = 0; k < v.victim_count; k++)
             text = arena_printf(&arena, "%s%s%s", text, k == 0 ? "" : " ", v.victims[k]->name);

@@ -376,6 +376,10 @@ static void status_tells_it_all(void **state)
     assert_false(json_bool_at(c, "ready", true));
     struct json *ready = json_element(json_get(again, "conditions"), 2);
     assert_slice_equal(json_string_at(ready, "message"), "containers with unready status: [a]");
+    f->observed.sandbox = POD_SANDBOX_NONE;
+    const struct json *sandbox = json_element(json_get(pod_status_build(&o, d), "conditions"), 0);
+    assert_slice_equal(json_string_at(sandbox, "reason"), "PodSandboxNotReady");
+    assert_slice_equal(json_string_at(sandbox, "message"), "pod sandbox is not ready");
     json_doc_free(d);
     close_pod(f);
 }
