@@ -16,6 +16,7 @@
 #include "nodeagent/node/pods.h"
 #include "nodeagent/server/dial_back.h"
 #include "nodeagent/server/forward.h"
+#include "nodeagent/server/pods_api.h"
 #include "nodeagent/server/tunnels.h"
 #include "nodeagent/runtime/image_node.h"
 #include "nodeagent/server/server.h"
@@ -117,6 +118,8 @@ static void on_pod_ended(void *arg)
     pod_admission_wake(a->admission);
 }
 
+static void on_pod_changed(void *arg, const char *uid) { pods_api_changed(((struct nodeagent *)arg)->pods_api, uid); }
+
 static struct json *node_of(void *arg, struct json_doc *d) { return pod_admission_node_object(((struct nodeagent *)arg)->admission, d); }
 static bool machine_ends(void *arg) { return shutdown_is_reported(((struct nodeagent *)arg)->shutdown); }
 
@@ -148,6 +151,10 @@ static void on_changed(void *arg, struct object *old, struct object *new)
     struct pod *p;
     struct err err;
     const bool was_mirror = old != NULL && static_pods_is_mirror(old), is_mirror = new != NULL && static_pods_is_mirror(new);
+    if (old != NULL)
+        pods_api_changed(a->pods_api, old->uid);
+    if (new != NULL)
+        pods_api_changed(a->pods_api, new->uid);
     if (was_mirror || is_mirror)
         static_pods_seen(a->static_pods, new != NULL ? new->key : old->key);
     /* Also if it looks like a mirror: a stored pod may have that annotation without being one. A real mirror
@@ -225,6 +232,7 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
                                                     .events = a->events, .csi = a->csi, .devices = a->devices, .providers = a->providers, .services = &a->services, .host_ip = a->node_ip, .root = a->root,
                                                     .forgotten = agent_worker_forgotten, .claim_user = claim_user, .resize_judge = resize_judge, .sandbox_tried = on_sandbox_tried, .ended = on_pod_ended, .arg = a};
     a->worker_options.retire = agent_worker_retire;
+    a->worker_options.changed = on_pod_changed;
     a->worker_options.seccomp_default = o->seccomp_default;
     a->objects.client = a->client;
     a->worker_options.objects = &a->objects;
@@ -282,6 +290,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
                                               .directory_every_ms = o->manifests_every_ms,
                                               .url_every_ms = o->manifest_url_every_ms};
     a->static_pods = static_pods_new(&static_pods);
+    a->pods_api = pods_api_new(a);
     a->cgroups = cgroup_node_new(a);
     a->stats = stats_new(a, o);
     a->system_logs = o->serves_system_logs ? system_logs_new(a->env, o->self, HOST_LOGS) : NULL;
@@ -368,6 +377,7 @@ void nodeagent_stop_pods(struct nodeagent *a, void (*stopped)(void *arg), void *
 
 /* A step starts when the one before it has finished, because each part may use those below it. */
 enum close_step {
+    CLOSE_PODS_API,
     CLOSE_NETPROXY,
     CLOSE_SHUTDOWN,
     CLOSE_EVICTOR,
@@ -401,6 +411,12 @@ static void close_next(void *arg)
         return;
     a->closes_pending = 1;
     switch ((enum close_step)a->close_step++) {
+    case CLOSE_PODS_API: {
+        struct pods_api *pods_api = a->pods_api;
+        a->pods_api = NULL;
+        pods_api_close(pods_api, close_next, a);
+        break;
+    }
     case CLOSE_NETPROXY: netproxy_monitor_stop(a->netproxy, close_next, a); break;
     case CLOSE_SHUTDOWN: shutdown_close(a->shutdown, close_next, a); break;
     case CLOSE_EVICTOR:

@@ -43,7 +43,7 @@ includes_only() { # directory, pattern of allowed headers, excluded subdirectory
         complain "$1 includes another component"
 }
 for component in common raftstore controllers scheduler netproxy/ingress; do includes_only "$component" "$component/"; done
-includes_only nodeagent 'nodeagent/|apiserver/static_pod\.h' # a static pod runs without an API server
+includes_only nodeagent 'nodeagent/|apiserver/(static_pod|pod_protobuf)\.h' # both work without an API server
 includes_only netproxy netproxy/ netproxy/ingress/
 for component in apiserver jepsen; do includes_only "$component" "$component/|raftstore/((api/)?client|archive)\.h"; done
 { tools/layers.sh 2>&1 || echo "tools/layers.sh failed"; } | complain "the order of directories in tools/layers.txt"

@@ -62,7 +62,8 @@ GRPC_MESSAGE(healths, "NodeWatchResourcesResponse", GRPC_OBJECTS(1, "devices", h
     {"/k8s.io.kubelet.pkg.apis.dra." name "/NodePrepareResources", &claims, &all_prepared, RESPONSE_MAX}, \
     {"/k8s.io.kubelet.pkg.apis.dra." name "/NodeUnprepareResources", &claims, &all_unprepared, RESPONSE_MAX}}
 const struct dra_service dra_services[2] = {SERVICE("v1.DRAPlugin"), SERVICE("v1beta1.DRAPlugin")};
-const struct grpc_method dra_watch_health = {"/v1alpha1.DRAResourceHealth/NodeWatchResources", &nothing, &healths, RESPONSE_MAX};
+const struct grpc_method dra_watch_health = {"/v1.DRAResourceHealth/NodeWatchResources", &nothing, &healths, RESPONSE_MAX};
+const struct grpc_method dra_watch_health_alpha = {"/v1alpha1.DRAResourceHealth/NodeWatchResources", &nothing, &healths, RESPONSE_MAX};
 
 /* --- pod resources --- */
 

@@ -284,7 +284,7 @@ static void on_lost(void *arg, struct plugin *p)
 
 struct device_plugins *device_plugins_new(const struct devices_options *o, void (*changed)(void *arg), void *arg)
 {
-    static const struct grpc_handler handlers[] = {{&device_register, on_register}, {0}};
+    static const struct grpc_handler handlers[] = {{.method = &device_register, .handle = on_register}, {0}};
     struct device_plugins *all = NEW(struct device_plugins);
     struct json_doc *d = json_doc_new();
     struct err err;

@@ -192,9 +192,9 @@ static int on_allocatable(void *arg, const struct json *request, struct json_doc
 }
 
 const struct grpc_handler pod_resources_handlers[] = {
-    {&pod_resources_list, on_list},
-    {&pod_resources_list_alpha, on_list},
-    {&pod_resources_get, on_get},
-    {&pod_resources_allocatable, on_allocatable},
+    {.method = &pod_resources_list, .handle = on_list},
+    {.method = &pod_resources_list_alpha, .handle = on_list},
+    {.method = &pod_resources_get, .handle = on_get},
+    {.method = &pod_resources_allocatable, .handle = on_allocatable},
     {0},
 };

@@ -43,6 +43,7 @@ struct instance {
     struct dra_endpoint endpoint;
     struct driver *driver;
     struct list link; /* in no list once it is gone: it is then freed after its call */
+    const struct grpc_method *watch;
     struct grpc_query query;
     struct timer timer;
     bool is_watching, is_down, has_reported;
@@ -260,7 +261,7 @@ static void on_timer(struct timer *t)
     i->is_watching = true;
     i->driver->all->calls++;
     i->query = (struct grpc_query){.on_message = on_health, .done = on_watch_ended, .data = i};
-    grpc_query_start(env, &i->query, i->endpoint.socket, &dra_watch_health, NULL, 0);
+    grpc_query_start(env, &i->query, i->endpoint.socket, i->watch, NULL, 0);
     loop_timer_start(&env->loop, t, WATCH_AGAIN_MS);
 }
 
@@ -297,6 +298,7 @@ static void on_found(void *arg, struct plugin *p, const struct json *versions)
     }
     struct instance *i = NEW(struct instance);
     *i = (struct instance){.endpoint = {mem_strdup(p->endpoint), service}, .driver = d};
+    i->watch = json_has(versions, "v1.DRAResourceHealth") ? &dra_watch_health : &dra_watch_health_alpha;
     p->data = i;
     list_push_front(&d->instances, &i->link);
     timer_init(&i->timer, on_timer);

@@ -34,6 +34,7 @@ struct call {
     struct grpc_serving grpc;
     struct grpc_listener *listener;
     const struct grpc_handler *handler;
+    bool is_served; /* the handler's `serve` has it */
 };
 
 /* --- calls --- */
@@ -50,11 +51,20 @@ static void on_called(struct grpc_serving *g)
 
 static void on_message(struct grpc_serving *g, struct slice message)
 {
-    const struct call *c = container_of(g, struct call, grpc);
+    struct call *c = container_of(g, struct call, grpc);
+    if (c->is_served)
+        return;
+
     SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *request = NULL, *response = json_new_object(d);
     struct err err = {0};
     int rv = protobuf_read(d, c->handler->method->request, message, &request, &err);
+    c->is_served = rv == 0 && c->handler->serve != NULL;
+    if (c->is_served) {
+        c->handler->serve(c->listener->arg, request, g);
+        return;
+    }
+
     if (rv == 0)
         rv = c->handler->handle(c->listener->arg, request, d, response, &err);
     if (rv == 0) {
@@ -65,8 +75,19 @@ static void on_message(struct grpc_serving *g, struct slice message)
     grpc_finish(g, rv == 0 ? GRPC_OK : GRPC_UNKNOWN, slice_str(err.message));
 }
 
-static void on_sent_all(struct grpc_serving *g) { grpc_finish(g, GRPC_INTERNAL, SLICE("the request has no message")); }
-static void on_gone(struct grpc_serving *g) { mem_free(container_of(g, struct call, grpc)); }
+static void on_sent_all(struct grpc_serving *g)
+{
+    if (!container_of(g, struct call, grpc)->is_served)
+        grpc_finish(g, GRPC_INTERNAL, SLICE("the request has no message"));
+}
+
+static void on_gone(struct grpc_serving *g)
+{
+    struct call *c = container_of(g, struct call, grpc);
+    if (c->is_served && c->handler->gone != NULL)
+        c->handler->gone(c->listener->arg, g);
+    mem_free(c);
+}
 
 static struct http2_exchange *on_begin(struct http2_serving *s)
 {

@@ -1,4 +1,4 @@
-/* A gRPC server for unary calls on a unix socket: the registration of device plugins, and the pod resources API.
+/* A gRPC server on a unix socket: the registration of device plugins, the pod resources API and the pods API.
  * Messages are JSON trees, as in grpc_query.h. */
 #ifndef NODEAGENT_HOST_GRPC_LISTENER_H
 #define NODEAGENT_HOST_GRPC_LISTENER_H
@@ -6,10 +6,15 @@
 #include "common/base.h"
 #include "nodeagent/host/grpc_query.h"
 
+struct grpc_serving;
+
 struct grpc_handler {
     const struct grpc_method *method;
     /* Fills `response`, an empty object in `d`. The client gets an error with the status Unknown. */
     int (*handle)(void *arg, const struct json *request, struct json_doc *d, struct json *response, struct err *reterr);
+    /* Replaces `handle`. It responds with the functions of grpc_serving.h, at once or until `gone`. */
+    void (*serve)(void *arg, const struct json *request, struct grpc_serving *g);
+    void (*gone)(void *arg, struct grpc_serving *g); /* follows `serve`; may be NULL */
 };
 
 struct grpc_listener_options {

@@ -137,6 +137,7 @@ struct host_facts {
     bool selinux;          /* is on: containers need labels */
     bool apparmor;         /* is on */
     bool apparmor_default; /* containers without a profile get ours: the agent sets this from --apparmor-default */
+    bool in_user_namespace;
     bool cgroup_v2;
     bool cgroup_nested;    /* cgroup v1 shows only a part of its hierarchies, as in a container */
     bool swap_accounting;  /* cgroups can limit swap */

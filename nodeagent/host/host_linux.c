@@ -720,6 +720,14 @@ static void pool_read(void *arg, const char *name)
         facts->pages[facts->page_size_count++] = (struct host_pages){page_bytes, strtoull(count, NULL, 10)};
 }
 
+/* The first namespace maps all IDs to themselves. A kernel without user namespaces lacks the file. */
+static bool is_in_user_namespace(void)
+{
+    char line[64] = "0 0 4294967295", first[16], outside[16], count[16];
+    read_line("/proc/self/uid_map", line, sizeof line);
+    return sscanf(line, "%15s %15s %15s", first, outside, count) != 3 || strcmp(count, "4294967295") != 0;
+}
+
 int host_facts(const char *folder, struct host_facts *ret, struct err *reterr)
 {
     struct host_facts facts = {.os_image = "Linux"};
@@ -740,6 +748,7 @@ int host_facts(const char *folder, struct host_facts *ret, struct err *reterr)
     facts.capabilities = capabilities_of_self();
     facts.apparmor = access("/sys/kernel/security/apparmor/profiles", F_OK) == 0;
     facts.selinux = access("/sys/fs/selinux/enforce", F_OK) == 0;
+    facts.in_user_namespace = is_in_user_namespace();
     facts.cgroup_v2 = host_cgroup_version() == 2;
     facts.cgroup_nested = !facts.cgroup_v2 && access(CGROUP_ROOT "/memory/tasks", F_OK) == 0 &&
                           access(CGROUP_ROOT "/memory/release_agent", F_OK) != 0; /* only the root has it */

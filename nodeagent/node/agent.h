@@ -72,6 +72,7 @@ struct nodeagent {
     struct metrics *metrics;  /* those that have no other owner */
     struct server_auth *auth; /* of its port; NULL until the first request */
     bool guards_health;       /* as in nodeagent_options */
+    struct pods_api *pods_api; /* NULL once it is closed */
     struct system_logs *system_logs; /* NULL: /logs/ is disabled */
     struct list log_streams;
     struct fair_pool log_shares, session_shares, forward_shares; /* by the pod's namespace */

@@ -158,7 +158,7 @@ static void put_resources(struct json_doc *d, struct json *status, const char *k
     else
         (void)snprintf(text, sizeof text, "%llum", (unsigned long long)cpu_milli);
     json_set_str(d, r, "cpu", text);
-    (void)snprintf(text, sizeof text, "%lluKi", (unsigned long long)(amounts->disk_bytes / 1024));
+    (void)snprintf(text, sizeof text, "%llu", (unsigned long long)amounts->disk_bytes);
     json_set_str(d, r, "ephemeral-storage", text);
     (void)snprintf(text, sizeof text, "%lluKi", (unsigned long long)(amounts->memory_bytes / 1024));
     json_set_str(d, r, "memory", text);
@@ -269,6 +269,7 @@ static void put_info(struct json_doc *d, struct json *status, const struct repor
     json_set_str(d, info, "kubeProxyVersion", "");
     json_set_str(d, info, "operatingSystem", "linux");
     json_set_str(d, info, "architecture", f->host.architecture);
+    json_set_bool(d, info, "runningInUserNamespace", f->host.in_user_namespace);
     if (f->host.swap_bytes > 0)
         json_set_int(d, json_ensure_object(d, info, "swap"), "capacity", (int64_t)f->host.swap_bytes);
     else /* the status is merged, and swap may have been turned off */

@@ -44,6 +44,7 @@ struct pod_worker_options {
     const char *(*network_problem)(void *arg); /* why no pod may join the pod network now, or NULL; may be NULL */
     const char *(*netproxy_url)(void *arg); /* of its /readyz; NULL: the node has no netproxy */
     void (*ended)(void *arg); /* of a pod that the node does not keep: pod_worker_is_ending may be false now */
+    void (*changed)(void *arg, const char *uid); /* the result of pod_worker_object may differ now; may be NULL */
     void *arg;
 }; /* must outlive the workers */
 
@@ -85,6 +86,8 @@ void pod_worker_free(struct pod_worker *w); /* forgotten or closed */
 
 /* For the log server: the current pod, NULL before the first update; attempts of a container, 0 when unknown. */
 const struct pod *pod_worker_pod(const struct pod_worker *w);
+/* The pod with the status that the node knows now. NULL: the worker has no pod, or the pod is gone. */
+struct json *pod_worker_object(struct pod_worker *w, struct json_doc *d);
 const struct pod_data *pod_worker_data(const struct pod_worker *w); /* NULL before the first fetch */
 void pod_worker_print_probes(const struct pod_worker *w, struct buf *out); /* as probes_print_counts */
 unsigned pod_worker_attempts(const struct pod_worker *w, const char *container);

@@ -156,12 +156,26 @@ static void hold_status_while_replacing(struct pod_worker *w)
         loop_timer_stop(&w->o->env->loop, &w->status.timer);
 }
 
+static bool is_settled(const struct pod_worker *w) { return w->observed.terminal && w->observed.imposed_phase == NULL; }
+
+struct json *pod_worker_object(struct pod_worker *w, struct json_doc *d)
+{
+    if (w->pod == NULL || w->gone)
+        return NULL;
+
+    struct json *pod = json_copy(d, worker_newest_pod(w)->tree), *status = json_ensure_object(d, pod, "status");
+    for (struct json_iterator at = json_iterate(is_settled(w) ? NULL : worker_status_build(w, d)); json_next(&at);)
+        json_set_slice(d, status, at.key, json_copy(d, at.value));
+    return pod;
+}
+
 void worker_status_write(struct pod_worker *w)
 {
-    const bool is_settled = w->observed.terminal && w->observed.imposed_phase == NULL;
+    if (w->o->changed != NULL)
+        w->o->changed(w->o->arg, w->uid);
     hold_status_while_replacing(w);
-    if (w->status.writing || w->closing || w->gone || w->pod == NULL || is_settled || timer_armed(&w->status.timer) ||
-        (w->pod->is_static && w->status.mirror == NULL) ||
+    if (w->status.writing || w->closing || w->gone || w->pod == NULL || is_settled(w) ||
+        timer_armed(&w->status.timer) || (w->pod->is_static && w->status.mirror == NULL) ||
         (w->status.may_be_stale && pod_status_is_final(newest_object(w))))
         return;
     buf_reset(&w->status.sending);

@@ -186,7 +186,7 @@ group_kubelet() {
     tested waits 60 "the same pods as under a kubelet" tests/differential/node
     tested waits 30 "the same scenarios with a restart of the agent" SIDES=restarted tests/differential/node '^time-'
     for test in runtime_classes pod_features device_plugins dra_drivers huge_pages new_image interrupted_pods; do e2e 15 "$test" E2E_RUNTIME=containerd; done
-    for test in device_plugins dra_drivers huge_pages new_image interrupted_pods probe_times simulated_nodes; do e2e 15 "$test" E2E_AGENT=kubelet; done
+    for test in device_plugins dra_drivers huge_pages new_image interrupted_pods probe_times pods_api simulated_nodes; do e2e 15 "$test" E2E_AGENT=kubelet; done
     e2e 15 volume_rules E2E_AGENT=kubelet
     e2e 15 volume_rules E2E_RUNTIME=containerd \
         "STEPS=propagation host_mounts_stay covered_sub_path sub_path_options read_only_disk read_only_mount"

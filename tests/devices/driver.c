@@ -118,6 +118,9 @@ static struct json *do_info(struct driver *s, const struct json *request, struct
 {
     struct json *response = do_nothing(s, request, d), *versions = json_new_array(d);
     json_append(versions, json_new_str(d, is_plugin(s) ? "v1beta1" : s->mode));
+    if (!is_plugin(s))
+        json_append(versions, json_new_str(d, strcmp(s->mode, "v1.DRAPlugin") == 0 ? "v1.DRAResourceHealth"
+                                                                                   : "v1alpha1.DRAResourceHealth"));
     json_set_str(d, response, "type", is_plugin(s) ? "DevicePlugin" : "DRAPlugin");
     json_set_str(d, response, "name", s->name);
     json_set(d, response, "versions", versions);

@@ -21,7 +21,7 @@ jq -n --arg server "${flag[apiservers]%%,*}" --arg ca "${flag[ca]}" --arg cert "
 jq -n --arg endpoint "${flag['container-runtime-endpoint']}" --arg root "/${flag['cgroup-root']:-keelson}" --arg ca "${flag[ca]}" --arg cert "${flag['server-cert']}" --arg key "${flag['server-key']}" --arg plugins "$folder/plugins" --arg dns "${flag['cluster-dns']%%,*}" --argjson pods "${KEELSON_MAX_PODS:-110}" \
     --arg resolver "${flag['resolv-conf']:-${KEELSON_RESOLV_CONF:-/etc/resolv.conf}}" --argjson pids "${KEELSON_POD_MAX_PIDS:--1}" '{
     apiVersion: "kubelet.config.k8s.io/v1beta1", kind: "KubeletConfiguration", containerRuntimeEndpoint: $endpoint, cgroupDriver: "cgroupfs", cgroupRoot: $root,
-    authentication: {x509: {clientCAFile: $ca}}, tlsCertFile: $cert, tlsPrivateKeyFile: $key, failSwapOn: false, maxPods: $pods, volumePluginDir: $plugins, clusterDNS: [$dns], clusterDomain: "cluster.local",
+    authentication: {x509: {clientCAFile: $ca}}, tlsCertFile: $cert, tlsPrivateKeyFile: $key, failSwapOn: false, failCgroupV1: false, maxPods: $pods, volumePluginDir: $plugins, clusterDNS: [$dns], clusterDomain: "cluster.local",
     resolvConf: $resolver, podPidsLimit: $pids, enforceNodeAllocatable: [], evictionHard: {"memory.available": "100Mi"}, imageGCHighThresholdPercent: 100}' >"$folder/config"
 if [ -n "${KEELSON_KUBELET_CONFIG:-}" ]; then # as JSON
     merged=$(jq -s add "$folder/config" "$KEELSON_KUBELET_CONFIG")

@@ -3,7 +3,7 @@
 # shellcheck shell=bash disable=SC2154,SC2034 # the variables are shared with lib.sh and the tests
 on_kubelet() { [ "${E2E_AGENT:-}" = kubelet ]; }
 if on_kubelet; then
-    KUBELET=$(tools/deps_kube.sh folder)/kubelet-1.34.3 # before the home becomes another
+    KUBELET=${KUBELET:-$(tools/deps_kube.sh folder)/kubelet-1.34.3} # before the home becomes another
     export KUBELET
     [ -x "$KUBELET" ] || { echo "FAILED: $KUBELET is missing: tools/deps.sh long loads it" && exit 1; }
 fi

@@ -59,6 +59,8 @@ if ! on_kubelet; then # 1.34 does not report it
     until_output 20 "as reported" '^claim:c example.com/disk=a Healthy example.com/disk=b Unknown$' status all
     health 2 "too hot"
     until_output 20 "a failure" '^claim:c/first example.com/disk=a Unhealthy too hot$' status part
+    expect "each driver's version" '^/v1alpha1.DRAResourceHealth/.* /v1.DRAResourceHealth/' \
+        "$(calls old NodeWatchResources | head -n 1) $(calls dra NodeWatchResources)"
 fi
 
 step "a second pod shares the claim"

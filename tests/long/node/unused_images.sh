@@ -21,7 +21,7 @@ start() { # a pod whose init container has the image of that name
         kubectl wait "pod/$1" --for=condition=Ready --timeout=120s >/dev/null || fail "$1 does not run"
 }
 pulled() {
-    kubectl get node node-1 -o json | jq -r '.status.images[].names[]' | sed -n "s,^$registry/\(.*\):1,\1,p" |
+    kubectl get node node-1 -o json | jq -r '.status.images[].names[]' | sed -n "s,^$registry/\(.*\):1\$,\1,p" |
         sort | xargs
 }
 free_inodes() { stat -f -c %d "$node"; }

@@ -130,7 +130,7 @@ static void what_is_reserved_is_not_allocatable(void **state)
     assert_true(slice_is(json_string_at(status, "capacity.cpu"), "4"));
     assert_true(slice_is(json_string_at(status, "allocatable.cpu"), "2500m"));
     assert_true(slice_is(json_string_at(status, "allocatable.memory"), "6828032Ki"));
-    assert_true(slice_is(json_string_at(status, "allocatable.ephemeral-storage"), "86507520Ki"));
+    assert_true(slice_is(json_string_at(status, "allocatable.ephemeral-storage"), "88583700480"));
     json_doc_free(d);
     assert_int_equal(report_reserve("gpu=1", &f.reserved, &err), ERR_BAD_REQUEST);
     assert_string_equal(err.message,
