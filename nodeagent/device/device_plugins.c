@@ -4,7 +4,9 @@
  *      ▲─────────────(the call ended)────────────────┴─────────────┘
  *
  * A restarted agent removes the plugins' sockets, which makes them register again. It awaits the resources that its
- * predecessor knew, so that no pod starts without its devices meanwhile. */
+ * predecessor knew, so that no pod starts without its devices meanwhile.
+ *
+ * During a rollout two plugins serve one resource, and either may end first. So a lost connection tries the other. */
 #include "common/base.h"
 #include "nodeagent/device/device_plugins.h"
 
@@ -39,7 +41,9 @@ struct entry {
     struct device_plugin plugin;
     struct device_plugins *all;
     const struct plugin *registered; /* if it came through the registry */
-    struct json_doc *doc;            /* holds the devices */
+    const struct plugin *other_registered;
+    char *other_socket;   /* NULL: no second plugin has registered */
+    struct json_doc *doc; /* holds the devices */
     enum state state;
     bool is_stale; /* the call in flight is being canceled */
     struct grpc_query query;
@@ -106,11 +110,29 @@ static void await(struct entry *e)
     e->all->changed(e->all->arg);
 }
 
+static void swap_plugins(struct entry *e)
+{
+    const struct plugin *registered = e->registered;
+    char *socket = e->plugin.socket;
+    e->registered = e->other_registered;
+    e->plugin.socket = e->other_socket;
+    e->other_registered = registered;
+    e->other_socket = socket;
+}
+
+static void forget_other(struct entry *e)
+{
+    mem_free(e->other_socket);
+    e->other_socket = NULL;
+    e->other_registered = NULL;
+}
+
 /* `socket` NULL: none is known. */
 static void reconnect(struct entry *e, const char *socket)
 {
+    char *copy = mem_strdup(socket);
     mem_free(e->plugin.socket);
-    e->plugin.socket = mem_strdup(socket);
+    e->plugin.socket = copy;
     e->retry_ms = 0;
     e->is_stale = e->state != RESTING;
     if (e->is_stale)
@@ -126,6 +148,7 @@ static void on_expiry(struct timer *t)
              e->plugin.resource);
     e->plugin.presence = DEVICE_PLUGIN_EXPIRED;
     devices_forget(e);
+    forget_other(e);
     if (e->state == RESTING)
         reconnect(e, NULL);
     names_write(e->all);
@@ -184,6 +207,8 @@ static void on_done(struct grpc_query *q, int status, const struct err *why)
     move(e, RESTING);
     if (was_present)
         await(e);
+    if (!e->is_stale && e->other_socket != NULL)
+        swap_plugins(e);
     e->retry_ms = e->is_stale ? 0 : backoff_next_ms(e->retry_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
     e->is_stale = false;
     if (e->plugin.presence != DEVICE_PLUGIN_EXPIRED)
@@ -234,6 +259,9 @@ static int plugin_add(struct device_plugins *all, struct slice resource, const c
     struct entry *e = entry_ensure(all, resource, reterr);
     if (e == NULL)
         return ERR_INVALID;
+
+    if (e->plugin.socket != NULL && strcmp(e->plugin.socket, socket) != 0)
+        swap_plugins(e);
     e->registered = registered;
     await(e);
     reconnect(e, socket);
@@ -272,12 +300,16 @@ static void on_found(void *arg, struct plugin *p, const struct json *versions)
 static void on_lost(void *arg, struct plugin *p)
 {
     struct entry *e = map_get(&((struct device_plugins *)arg)->entries, slice_str(p->name));
+    if (e->other_registered == p)
+        forget_other(e);
     if (e->registered != p) /* a successor has registered */
         return;
-    e->registered = NULL;
+
+    swap_plugins(e);
+    forget_other(e);
     if (e->plugin.presence == DEVICE_PLUGIN_PRESENT)
         await(e);
-    reconnect(e, NULL);
+    reconnect(e, e->plugin.socket);
 }
 
 /* --- life cycle --- */
@@ -308,6 +340,7 @@ static void entry_free(struct entry *e)
     loop_timer_stop(&e->all->o->env->loop, &e->expiry);
     mem_free(e->plugin.resource);
     mem_free(e->plugin.socket);
+    mem_free(e->other_socket);
     mem_free(e);
 }
 

@@ -99,6 +99,15 @@ expect "its device" '^disk b$' "$(inside one/main 'head -n 1 /dev/disk')"
 expect "the hook" '"ids":\["b"\]' "$(calls plugin PreStartContainer)"
 refuse_output "the calls" Allocate cat "$work/plugin/calls"
 
+if ! on_kubelet; then # 1.34 forgets the first plugin
+    step "a second plugin of that resource comes and goes"
+    put surge/devices '{"devices": [{"id": "a", "health": "Healthy"}]}'
+    driver surge registry-plugin example.com/disk
+    until_output 30 "its devices" '^1 1$' amounts disk
+    remove surge
+    until_output 30 "those of the first" '^3 2$' amounts disk
+fi
+
 step "errors"
 remove three
 if ! on_kubelet; then
