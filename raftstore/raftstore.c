@@ -978,7 +978,7 @@ void raftstore_client_http(void *core, struct http_exchange *x)
     if ((slice_has_prefix(path, SLICE("/v3/")) || slice_has_prefix(path, SLICE("/v3beta/"))) && is_up(r))
         serve_json(r, x);
     else if (slice_is(path, "/version"))
-        http_respond(x, 200, &json, 1, SLICE("{\"etcdserver\":\"" ETCD_API_VERSION "\",\"etcdcluster\":\"" ETCD_API_VERSION "\"}"), NULL);
+        http_respond(x, 200, &json, 1, SLICE("{\"etcdserver\":\"" ETCD_API_VERSION "\",\"etcdcluster\":\"" ETCD_CLUSTER_VERSION "\",\"storage\":\"" ETCD_STORAGE_VERSION "\"}"), NULL);
     else if (slice_is(path, "/health") || slice_is(path, "/metrics"))
         raftstore_http(core, x);
     else

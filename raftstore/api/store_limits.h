@@ -43,6 +43,7 @@
 #define CONNECTION_WATCHES_MAX 16384
 #define CONNECTION_PENDING_BYTES_MAX (64u * 1024 * 1024) /* unsent; then it is closed as too slow */
 #define CONNECTION_PART_WINDOW (512u * 1024) /* answers in parts and catch-up go on below this much unsent */
+#define READ_HOLD_BYTES_MAX (64u * 1024 * 1024) /* of compacted history, kept for answers in parts; less with a small budget */
 #define SERVER_SILENCE_MS 30000              /* clients ping every second */
 #define CATCH_UP_TURN_BYTES (256u * 1024)    /* of events for one watch per turn of the loop */
 

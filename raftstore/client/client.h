@@ -79,6 +79,7 @@ struct store_status_result {
     bool over_quota;
     bool is_lossy;                       /* its network loses packets, and a majority works without it */
     uint64_t data_bytes, data_bytes_max; /* in memory, and what its budget allows; 0 from a member of 1.2.0 */
+    uint64_t quota_bytes;                /* the voters' smallest quota, or else budget; 0 from a member of 1.2.0 */
     bool calls_archiver;                 /* it is short of memory for the history after store_archived's revision */
     enum { STORE_FOLLOWER, STORE_CANDIDATE, STORE_LEADER } role;
 };

@@ -574,6 +574,7 @@ static bool decode_status(struct store_call *call, struct unpack *u)
     s->data_bytes = has_memory ? unpack_uint(u) : 0;
     s->data_bytes_max = has_memory ? unpack_uint(u) : 0;
     s->calls_archiver = has_memory && unpack_bool(u);
+    s->quota_bytes = has_memory ? unpack_uint(u) : 0;
     return !u->bad;
 }
 

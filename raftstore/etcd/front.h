@@ -9,9 +9,12 @@
 #include "common/env/env.h"
 #include "common/env/http.h"
 #include "raftstore/etcd/limits.h"
+#include "raftstore/log/etcdfile.h"
 #include "raftstore/server/frames.h"
 
-#define ETCD_API_VERSION "3.5.16" /* the etcd version that is imitated */
+/* etcd's Go client can refuse a server that is two minor versions older than itself. */
+#define ETCD_API_VERSION "3.7.4"
+#define ETCD_CLUSTER_VERSION "3.7.0"
 #define ETCD_PLAIN_REFUSAL                                                                                             \
     "raftstore: clients without TLS are served on loopback only: start the member with --ca, --cert and --key, or "    \
     "with --plain-etcd-clients"

@@ -9,15 +9,57 @@ static struct etcd_call *of_caller(struct caller *c) { return container_of(c, st
 
 /* --- ranges --- */
 
+/* False: the call has been failed. */
+static bool take_range(struct etcd_call *c, struct slice message, struct kv_range *ret)
+{
+    if (!etcd_read_range(message, ret))
+        etcd_malformed(c);
+    else if (ret->span.key.size == 0)
+        etcd_fail(c, ERR_INVALID, store_error_row(STORE_EMPTY_KEY)->text);
+    else if (ret->order > KV_ORDER_DESCEND || ret->sort > KV_SORT_VALUE)
+        etcd_fail(c, ERR_INVALID, store_error_row(STORE_SORT_INVALID)->text);
+    else
+        return true;
+    return false;
+}
+
 void etcd_kv_range(struct etcd_call *c, struct slice message)
 {
     struct kv_range range;
-    if (!etcd_read_range(message, &range))
-        etcd_malformed(c);
-    else if (range.order > KV_ORDER_DESCEND || range.sort > KV_SORT_VALUE)
-        etcd_fail(c, ERR_INVALID, store_error_row(STORE_SORT_INVALID)->text);
-    else
+    if (take_range(c, message, &range))
         serve_range(&c->caller, 0, &range);
+}
+
+void etcd_kv_range_stream(struct etcd_call *c, struct slice message)
+{
+    struct kv_range r;
+    if (!take_range(c, message, &r))
+        return;
+
+    if (r.order == KV_ORDER_DESCEND || (r.order == KV_ORDER_ASCEND && r.sort != KV_SORT_KEY))
+        grpc_finish(&c->grpc, GRPC_UNIMPLEMENTED, SLICE("RangeStream does not support custom sort orders"));
+    else if ((r.min_mod_revision | r.max_mod_revision | r.min_create_revision | r.max_create_revision) != 0)
+        grpc_finish(&c->grpc, GRPC_UNIMPLEMENTED, SLICE("RangeStream does not support revision filters"));
+    else
+        serve_range_stream(&c->caller, 0, &r);
+}
+
+static bool is_stream(const struct etcd_call *c) { return c->method->message == etcd_kv_range_stream; }
+
+/* One message of RangeStream. Only the last one has a header, `more` and `count`; `h` and `last` are NULL for the others. */
+static void send_chunk(struct etcd_call *c, const struct kv *kvs, size_t n, const struct kv_header *h, const struct kv_range_result *last)
+{
+    size_t mark;
+    struct buf *out = grpc_message_begin(&c->grpc, &mark);
+    const size_t response = proto_begin_long(out, 1);
+    if (h != NULL)
+        etcd_put_header(out, h);
+    for (size_t i = 0; i < n; i++)
+        etcd_put_kv(out, 2, &kvs[i]);
+    if (last != NULL)
+        etcd_put_range_end(out, last);
+    proto_end_long(out, response);
+    grpc_message_end(&c->grpc, mark);
 }
 
 /* A message begins with its length, but the numbers at its end are not known yet. So they are padded to their
@@ -49,6 +91,10 @@ void etcd_range_part(struct caller *caller, uint64_t id, const struct kv *kvs, s
 {
     struct etcd_call *c = of_caller(caller);
     (void)id;
+    if (is_stream(c)) {
+        send_chunk(c, kvs, n, NULL, NULL);
+        return;
+    }
     if (!c->range_begun) {
         SCOPED(buf_release) struct buf head = {0};
         etcd_put_header(&head, &c->range_header);
@@ -72,6 +118,11 @@ void etcd_range_end(struct caller *caller, uint64_t id, const struct kv_header *
     struct etcd_call *c = of_caller(caller);
     size_t mark;
     (void)id;
+    if (is_stream(c)) {
+        send_chunk(c, last->kvs, last->kv_count, h, last);
+        grpc_finish(&c->grpc, GRPC_OK, SLICE(""));
+        return;
+    }
     if (!c->range_begun) {
         (void)etcd_response_begin(c, h, &mark);
         put_kvs(c, last->kvs, last->kv_count);

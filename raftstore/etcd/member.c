@@ -91,6 +91,15 @@ void etcd_members(struct caller *caller, uint64_t id, const struct kv_header *h,
 
 /* --- maintenance --- */
 
+static const char *const alarm_names[] = {[1] = "NOSPACE", [2] = "CORRUPT"};
+
+static bool is_raised(const struct etcd_call *c, unsigned alarm)
+{
+    struct server_metrics m;
+    server_metrics(c->caller.server, &m);
+    return alarm == 1 ? m.space_low : m.quarantined;
+}
+
 void etcd_status_ask(struct etcd_call *c, struct slice message)
 {
     if (!etcd_take_nothing(c, message))
@@ -121,8 +130,17 @@ void etcd_status(struct caller *caller, uint64_t id, const struct kv_header *h, 
         proto_put_bytes(out, 8, slice_str(d->disk_hangs ? STORE_DISK_HANGS_TEXT : STORE_STALLED_TEXT));
     if (d->is_lossy)
         proto_put_bytes(out, 8, SLICE(STORE_LOSSY_TEXT));
+    for (unsigned alarm = 1; alarm < ARRAY_LEN(alarm_names); alarm++) {
+        SCOPED(buf_release) struct buf text = {0};
+        if (is_raised(c, alarm))
+            buf_printf(&text, "memberID:%llu alarm:%s", (unsigned long long)h->member_id, alarm_names[alarm]);
+        proto_put_bytes(out, 8, buf_slice(&text));
+    }
     proto_put_uint(out, 9, m->state_bytes);
     proto_put_uint(out, 10, m->learner);
+    proto_put_bytes(out, 11, SLICE(ETCD_STORAGE_VERSION));
+    proto_put_uint(out, 12, m->quota_bytes);
+    proto_add_bytes(out, 13, SLICE("")); /* no downgrade is enabled */
     etcd_response_end(c, mark);
 }
 
@@ -150,7 +168,8 @@ void etcd_hash(struct caller *caller, uint64_t id, const struct kv_header *h, co
     }
     struct buf *out = etcd_response_begin(c, h, &mark);
     proto_put_uint(out, 2, (uint32_t)(m->keys ^ m->keys >> 32));
-    proto_put_uint(out, 3, (uint64_t)m->compact_revision);
+    proto_put_uint(out, 3, m->compact_revision == 0 ? UINT64_MAX : (uint64_t)m->compact_revision); /* -1: none */
+    proto_put_uint(out, 4, (uint64_t)h->revision);
     etcd_response_end(c, mark);
 }
 
@@ -158,25 +177,22 @@ void etcd_hash(struct caller *caller, uint64_t id, const struct kv_header *h, co
 void etcd_alarm(struct etcd_call *c, struct slice message)
 {
     struct kv_header h = caller_header(&c->caller);
-    struct server_metrics m;
     struct etcd_fields fields;
     size_t mark;
-    if (!etcd_take_fields(c, message, &fields))
+    if (!etcd_take_fields(c, message, &fields) || !(fields.number[1] == 0 ? caller_user : caller_root)(&c->caller, 0))
         return;
     if (fields.number[1] == 1) { /* ACTIVATE; etcd would refuse writes from now on */
         grpc_finish(&c->grpc, GRPC_UNIMPLEMENTED, SLICE("only a member can raise an alarm"));
         return;
     }
-    server_metrics(c->caller.server, &m);
     struct buf *out = etcd_response_begin(c, &h, &mark);
-    const unsigned alarms[] = {m.space_low ? 1 : 0, m.quarantined ? 2 : 0}; /* NOSPACE, CORRUPT */
-    for (size_t i = 0; i < ARRAY_LEN(alarms); i++) {
-        if (alarms[i] == 0)
+    for (unsigned alarm = 1; alarm < ARRAY_LEN(alarm_names); alarm++) {
+        if (!is_raised(c, alarm))
             continue;
-        size_t alarm = proto_begin(out, 2);
+        const size_t member = proto_begin(out, 2);
         proto_put_uint(out, 1, h.member_id);
-        proto_put_uint(out, 2, alarms[i]);
-        proto_end(out, alarm);
+        proto_put_uint(out, 2, alarm);
+        proto_end(out, member);
     }
     etcd_response_end(c, mark);
 }

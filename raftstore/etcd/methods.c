@@ -10,6 +10,7 @@ static const struct etcd_method methods[] = {
     {"/etcdserverpb.KV/DeleteRange", etcd_kv_delete, etcd_kv_written, NULL, false},
     {"/etcdserverpb.Watch/Watch", etcd_watch_message, NULL, etcd_watch_half_closed, false},
     {"/etcdserverpb.Lease/LeaseKeepAlive", etcd_lease_keepalive, etcd_lease_renewed, etcd_lease_half_closed, false},
+    {"/etcdserverpb.KV/RangeStream", etcd_kv_range_stream, NULL, NULL, false},
     {"/etcdserverpb.KV/Compact", etcd_kv_compact, etcd_nothing_written, NULL, false},
     {"/etcdserverpb.Lease/LeaseGrant", etcd_lease_grant, etcd_lease_granted, NULL, false},
     {"/etcdserverpb.Lease/LeaseRevoke", etcd_lease_revoke, etcd_nothing_written, NULL, false},

@@ -23,6 +23,7 @@ void etcd_snapshot(struct caller *c, uint64_t id, const struct kv_header *h, str
 
 /* kv.c */
 void etcd_kv_range(struct etcd_call *c, struct slice message);
+void etcd_kv_range_stream(struct etcd_call *c, struct slice message);
 void etcd_kv_put(struct etcd_call *c, struct slice message);
 void etcd_kv_delete(struct etcd_call *c, struct slice message);
 void etcd_kv_txn(struct etcd_call *c, struct slice message);

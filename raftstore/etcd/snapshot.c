@@ -16,6 +16,7 @@ void etcd_snapshot(struct caller *caller, uint64_t id, const struct kv_header *h
     (void)id;
     proto_put_uint(out, 2, serve_snapshot_left(caller));
     proto_put_bytes(out, 3, bytes);
+    proto_put_bytes(out, 4, SLICE(ETCD_STORAGE_VERSION));
     etcd_response_end(c, mark);
     if (last)
         grpc_finish(&c->grpc, GRPC_OK, SLICE(""));

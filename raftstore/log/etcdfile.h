@@ -15,6 +15,8 @@
 #include "raftstore/log/snapfile.h"
 #include "raftstore/state/apply.h"
 
+#define ETCD_STORAGE_VERSION "3.5.0" /* of the files that are made: etcd opens older schemas, but no newer ones */
+
 struct etcdfile_lease;
 
 /* The contents of a small bucket, captured at the start. */

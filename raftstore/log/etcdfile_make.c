@@ -10,7 +10,6 @@
 #include <stdlib.h>
 
 #define PART_BYTES (256u * 1024)
-#define CLUSTER_VERSION "3.5.0" /* etcd's name for the API version that is served */
 
 struct etcdfile_lease {
     int64_t id, seconds;
@@ -236,7 +235,7 @@ static void put_users(struct etcdfile_maker *m) { put_pairs(m, &m->users); }
 
 static void put_cluster(struct etcdfile_maker *m)
 {
-    bolt_put(&m->writer, SLICE("clusterVersion"), SLICE(CLUSTER_VERSION));
+    bolt_put(&m->writer, SLICE("clusterVersion"), SLICE(ETCD_STORAGE_VERSION));
 }
 
 static void put_leases(struct etcdfile_maker *m)

@@ -216,6 +216,7 @@ static void put_status(struct caller *caller, uint64_t id, const struct kv_heade
         pack_uint(&c->out, m->data_bytes);
         pack_uint(&c->out, m->data_bytes_max);
         pack_bool(&c->out, m->calls_archiver);
+        pack_uint(&c->out, m->quota_bytes);
     }
     conn_frame_end(c, mark);
 }

@@ -197,13 +197,35 @@ int caller_is_root(struct caller *c, struct err *reterr)
     return status != 0 ? status : auth_allow_root(auth_of(c), user, reterr);
 }
 
+static bool passes(struct caller *c, uint64_t id, int status, const struct err *why)
+{
+    if (status != 0)
+        caller_error(c, id, status, why->message);
+    return status == 0;
+}
+
+bool caller_user(struct caller *c, uint64_t id)
+{
+    struct err why;
+    return passes(c, id, caller_reads_lease(c, 0, &why), &why);
+}
+
 bool caller_root(struct caller *c, uint64_t id)
 {
     struct err why;
-    int status = caller_is_root(c, &why);
-    if (status != 0)
-        caller_error(c, id, status, why.message);
-    return status == 0;
+    return passes(c, id, caller_is_root(c, &why), &why);
+}
+
+/* A renewal keeps the lease's keys alive, so it needs the right to write them. Unlike other writes it is checked before
+ * the log, because members of 1.2.0 would apply it in any case. */
+static int allow_renewals(struct caller *c, struct slice user, struct slice body, struct err *reterr)
+{
+    const struct leases *leases = apply_leases(c->server->options.apply);
+    struct unpack u = unpack_of(body);
+    int status = 0;
+    for (uint64_t left = unpack_uint(&u); left > 0 && !u.bad && status == 0; left--)
+        status = auth_allow_lease(auth_of(c), leases, user, AUTH_WRITE, unpack_int(&u), reterr);
+    return status;
 }
 
 int caller_signs(struct caller *c, struct store_command *command, struct buf *body, struct err *reterr)
@@ -216,6 +238,8 @@ int caller_signs(struct caller *c, struct store_command *command, struct buf *bo
     int status = name_of(c, &user, reterr);
     if (status == 0 && user.size == 0) /* anonymous writes must not reach the log */
         status = store_err(reterr, STORE_USER_EMPTY, "%s", "");
+    if (status == 0 && command->kind == COMMAND_LEASE_KEEPALIVE)
+        status = allow_renewals(c, user, command->body, reterr);
     if (status == 0 && command->kind != COMMAND_SESSION_OPEN)
         *command = command_as(command, user, body);
     return status;

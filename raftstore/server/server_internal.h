@@ -34,6 +34,7 @@ struct read {
     struct arena arena;
     struct mvcc_hold hold;      /* while answering in parts */
     bool holding, measuring;
+    bool is_stream;             /* serve_range_stream */
     int64_t left, count, revision; /* keys still wanted; count and header of the answer */
     int64_t page_keys;             /* looked up for the next part */
     struct buf next_key;

@@ -2,7 +2,8 @@
  *
  *   waiting for the round ──▶ answering ──▶ done        (a failed round is asked again at the next tick until the deadline)
  *
- * A long answer holds its revision and goes on, a part per turn, while the connection takes it. */
+ * A long answer holds its revision and goes on, a part per turn, while the connection takes it. It fails if the client is
+ * so slow that this keeps too much compacted history in memory. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -83,11 +84,13 @@ static void measure(struct read *r, const struct kv *kvs, size_t n)
     r->caller->front->measure(r->caller, r->id, &h, kvs, n);
 }
 
+static bool is_measured(const struct read *r) { return r->caller->front->measure != NULL && !r->is_stream; }
+
 /* Sends all of an answer that is complete in memory. */
 static void send_whole(struct read *r, struct kv_range_result result)
 {
     size_t n;
-    if (r->caller->front->measure != NULL && part_count(result.kvs, result.kv_count) < result.kv_count)
+    if (is_measured(r) && part_count(result.kvs, result.kv_count) < result.kv_count)
         measure(r, result.kvs, result.kv_count);
     while ((n = part_count(result.kvs, result.kv_count)) < result.kv_count) {
         send_part(r, result.kvs, n);
@@ -143,6 +146,12 @@ static bool send_page(struct read *r)
     struct server *s = r->server;
     struct kv_range page = r->range;
     struct kv_range_result result;
+    struct err err;
+    const int refused = caller_reads(r->caller, &r->range.span, &err); /* the permission may be revoked meanwhile */
+    if (refused != 0) {
+        read_fail(r, refused, err.message);
+        return true;
+    }
     page.span.key = buf_slice(&r->next_key);
     if (r->measuring) {
         measure_page(r, page);
@@ -177,7 +186,7 @@ static void read_page_on(struct read *r)
 /* Whether the first page alone is too large. False also for a range that mvcc_range refuses. */
 static bool has_large_values(struct mvcc *m, struct kv_range range, struct arena *arena)
 {
-    const struct mvcc_hold at = {range.revision > 0 ? range.revision : mvcc_revision(m)};
+    const struct mvcc_hold at = {.revision = range.revision > 0 ? range.revision : mvcc_revision(m)};
     struct kv_range_result sizes;
     size_t bytes = 0;
     if (range.keys_only || range.span.key.size == 0 || at.revision < mvcc_compact_revision(m) || at.revision > mvcc_revision(m))
@@ -260,7 +269,7 @@ static void answer_range(struct read *r)
         read_refuse(r, STORE_TOO_MANY_REQUESTS, "too many large responses in flight on this member");
     } else {
         r->holding = true;
-        r->measuring = r->caller->front->measure != NULL;
+        r->measuring = is_measured(r);
         page_begin(r);
         read_page_on(r);
     }
@@ -398,8 +407,26 @@ static bool is_overdue(const struct read *r, uint64_t now_ms)
     return r->deadline_ms + server_status(s).allowance_ms < now_ms + (can_move ? READ_EARLIER_MS : 0);
 }
 
+/* etcd ends a stream at any compaction past its revision. Other reads never fail that way, so their clients are told to repeat. */
+static void end_costly_holds(struct server *s)
+{
+    const size_t bytes_max = budget_queue_bytes(s->options.memory_bytes, READ_HOLD_BYTES_MAX);
+    LIST_FOR_EACH(node, &s->pumped)
+    {
+        struct read *r = container_of(node, struct read, queue);
+        if (!r->holding || mvcc_hold_bytes(server_store(s), &r->hold) <= bytes_max)
+            continue;
+        if (r->is_stream)
+            read_refuse(r, STORE_COMPACTED, "the client has read too slowly");
+        else
+            read_fail(r, ERR_UNAVAILABLE, "the response was read too slowly, and its revision is compacted: retry");
+    }
+}
+
 void reads_tick(struct server *s)
 {
+    end_costly_holds(s);
+
     uint64_t now = server_now_ms(s);
     bool leaderless = server_leaderless(s);
     struct list again;
@@ -436,7 +463,7 @@ struct read *read_new(struct caller *c, uint64_t id, void (*proved)(struct read 
     return r;
 }
 
-void serve_range(struct caller *c, uint64_t id, const struct kv_range *range)
+static void begin_range(struct caller *c, uint64_t id, const struct kv_range *range, bool is_stream)
 {
     if (!caller_served(c, id) || !caller_admits(c, id, 0))
         return;
@@ -445,7 +472,10 @@ void serve_range(struct caller *c, uint64_t id, const struct kv_range *range)
         return;
     }
     struct read *r = read_new(c, id, NULL);
+    r->is_stream = is_stream;
     r->range = *range;
+    if (range->sort == KV_SORT_KEY && range->order == KV_ORDER_ASCEND) /* the tree's own order, which can be paged */
+        r->range.order = KV_ORDER_NONE;
     r->range.span.key = arena_slice(&r->arena, range->span.key);
     r->range.span.end = arena_slice(&r->arena, range->span.end);
     if (may_answer_now(r))
@@ -453,6 +483,9 @@ void serve_range(struct caller *c, uint64_t id, const struct kv_range *range)
     else
         read_start(r);
 }
+
+void serve_range(struct caller *c, uint64_t id, const struct kv_range *range) { begin_range(c, id, range, false); }
+void serve_range_stream(struct caller *c, uint64_t id, const struct kv_range *range) { begin_range(c, id, range, true); }
 
 void serve_read_txn(struct caller *c, uint64_t id, struct slice body)
 {
@@ -514,6 +547,7 @@ void serve_status(struct caller *c, uint64_t id)
     status.over_quota = memory_over_quota(s);
     status.data_bytes = load.data_bytes;
     status.data_bytes_max = s->options.witness ? 0 : budget_data_bytes_max(s->options.memory_bytes);
+    status.quota_bytes = s->limits.least.quota_bytes != 0 ? s->limits.least.quota_bytes : s->limits.least.memory_bytes;
     status.calls_archiver = memory_calls_archiver(s, s->limits.of[0].archived);
     status.formats = load.formats;
     status.formats_logged = s->options.consensus.formats_logged == NULL ? FORMATS_RELEASED

@@ -44,17 +44,20 @@ static void answer(struct caller *c, uint64_t id, int64_t wanted, bool with_keys
     const struct leases *leases = apply_leases(s->options.apply);
     struct err why;
     int status = caller_reads_lease(c, with_keys ? wanted : 0, &why);
+    struct map_entry *e;
+    for (size_t at = 0; wanted == 0 && status == 0 && (e = map_next(&leases->by_id, &at)) != NULL;)
+        status = caller_reads_lease(c, ((const struct lease *)e->value)->id, &why);
     if (status != 0) {
         caller_error(c, id, status, why.message);
         return;
     }
     const struct lease *one = wanted == 0 ? NULL : leases_find(leases, wanted);
-    size_t n = wanted == 0 ? MIN(leases->by_id.size, (size_t)LEASE_LIST_MAX) : one != NULL, filled = 0, at = 0;
+    size_t n = wanted == 0 ? MIN(leases->by_id.size, (size_t)LEASE_LIST_MAX) : one != NULL, filled = 0, next = 0;
     const struct lease **list = arena_alloc(&s->arena, n * sizeof list[0]);
     if (one != NULL)
         list[filled++] = one;
     while (filled < n)
-        list[filled++] = map_next(&leases->by_id, &at)->value; /* it holds as many at least */
+        list[filled++] = map_next(&leases->by_id, &next)->value; /* it holds as many at least */
     struct kv_header h = server_header(s);
     c->front->leases(c, id, &h, &(struct lease_list){list, n, server_leader_time_ms(s), wanted != 0 && with_keys});
     arena_clear(&s->arena);

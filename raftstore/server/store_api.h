@@ -31,6 +31,7 @@ struct member_status {
     int64_t compact_revision;
     bool learner, over_quota; /* what a witness is stands in `consensus` */
     uint64_t data_bytes, data_bytes_max; /* in memory, and what its own budget allows; 0: it has none */
+    uint64_t quota_bytes;                /* the voters' smallest quota, or else their smallest budget; 0: neither */
     bool calls_archiver;
     uint64_t connections, watches, requests_total;
     uint64_t disk_free_bytes; /* as last polled; 0: not known */
@@ -119,6 +120,7 @@ size_t caller_unsent_bytes_max(const struct caller *c); /* above it, the client 
 bool caller_may(const struct caller *c, unsigned right, const struct kv_span *span); /* roles_allow */
 struct kv_header caller_header(const struct caller *c); /* of the state as it is */
 void caller_error(struct caller *c, uint64_t id, int status, const char *message); /* answers through the front */
+bool caller_user(struct caller *c, uint64_t id); /* false: users are judged, it is none, and has been refused */
 bool caller_root(struct caller *c, uint64_t id); /* false: users are judged, it is not root's, and has been refused */
 /* For who would rather ask another member than wait at one that may be cut off: `refuse` ends it now, if this one has known no leader
  * for LEADERLESS_MS, or later, after LEADERLESS_STREAM_MS. */
@@ -127,6 +129,8 @@ void caller_require_leader(struct caller *c);
 /* --- requests --- */
 
 void serve_range(struct caller *c, uint64_t id, const struct kv_range *range);
+/* The same without `measure`. It can fail with ERR_COMPACTED after some parts. */
+void serve_range_stream(struct caller *c, uint64_t id, const struct kv_range *range);
 /* An encoded transaction that is well-formed and read-only. It needs no session and no log entry. `written` responds. */
 void serve_read_txn(struct caller *c, uint64_t id, struct slice body);
 /* Under its exactly-once identity; asked again under the same one, it takes the place of the first. */

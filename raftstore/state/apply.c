@@ -335,7 +335,7 @@ static int execute_auth(struct apply *a, const struct store_command *c, struct o
     return 0;
 }
 
-/* A transaction is judged by its keys when it is decoded. Whoever is somebody may grant leases and renew them. */
+/* A transaction is judged by its keys when it is decoded. Whoever is somebody may grant leases. The server judges renewals. */
 static int judge(struct apply *a, const struct store_command *c, struct slice user, struct err *reterr)
 {
     struct unpack u = unpack_of(c->body);

@@ -80,9 +80,11 @@ bool mvcc_compact_step(struct mvcc *m, size_t versions_max); /* false when nothi
 #define MVCC_HOLDS_MAX 256
 struct mvcc_hold {
     int64_t revision;
+    uint64_t replaced_bytes; /* private */
 };
 bool mvcc_hold(struct mvcc *m, int64_t revision, struct mvcc_hold *hold); /* `revision` must be readable */
 void mvcc_unhold(struct mvcc *m, struct mvcc_hold *hold);
+uint64_t mvcc_hold_bytes(const struct mvcc *m, const struct mvcc_hold *hold); /* the compacted history that it keeps in memory */
 int mvcc_range_held(struct mvcc *m, const struct mvcc_hold *hold, const struct kv_range *range, struct arena *arena,
                     struct kv_range_result *ret, struct err *reterr);
 /* The same for a valid range, but values have only their size, so none is decompressed. */

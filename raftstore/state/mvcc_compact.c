@@ -152,6 +152,7 @@ bool mvcc_hold(struct mvcc *m, int64_t revision, struct mvcc_hold *hold)
     if (m->hold_count == MVCC_HOLDS_MAX)
         return false;
     hold->revision = revision;
+    hold->replaced_bytes = m->size[MVCC_HELD].replaced_bytes - mvcc_history_bytes(m, MVCC_HELD, revision + 1);
     m->holds[m->hold_count++] = hold;
     return true;
 }

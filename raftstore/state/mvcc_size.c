@@ -57,6 +57,12 @@ uint64_t mvcc_history_bytes(const struct mvcc *m, enum mvcc_measure by, int64_t 
     return s->replaced_bytes - (from <= m->compact_revision ? s->compacted_bytes : replaced_before(m, by, from));
 }
 
+uint64_t mvcc_hold_bytes(const struct mvcc *m, const struct mvcc_hold *hold)
+{
+    const uint64_t compacted_bytes = m->size[MVCC_HELD].compacted_bytes;
+    return compacted_bytes - MIN(compacted_bytes, hold->replaced_bytes);
+}
+
 int64_t mvcc_revision_leaving(const struct mvcc *m, enum mvcc_measure by, uint64_t history_bytes)
 {
     int64_t low = m->compact_revision, high = m->revision;

@@ -138,6 +138,8 @@ static void take_frame(struct raw_http2 *c, uint8_t type, uint8_t flags, uint32_
 {
     if (c->reads_headers && (type == NGHTTP2_HEADERS || type == NGHTTP2_CONTINUATION))
         take_headers(c, payload, (flags & NGHTTP2_FLAG_END_HEADERS) != 0);
+    if (type == NGHTTP2_DATA && c->data != NULL)
+        buf_append_slice(c->data, payload);
     if (type == NGHTTP2_HEADERS || type == NGHTTP2_DATA) {
         c->answers += (flags & NGHTTP2_FLAG_END_STREAM) != 0;
     } else if (type == NGHTTP2_RST_STREAM) {

@@ -75,8 +75,8 @@ grpc_status() { # port, method, a message of two bytes
     printf '\0\0\0\0\2%s' "${3:-$'\12\5'}" | curl -sv -m 20 --http2-prior-knowledge -H 'content-type: application/grpc' -H 'te: trailers' --data-binary @- \
         "http://127.0.0.1:$1$2" 2>&1 | grep -aoE 'grpc-status: [0-9]+' | head -n 1
 }
-# etcd 3.4 lacks AuthStatus.
-for method in $(grep -oE '"/(etcdserver|v3)[^"]*' raftstore/etcd/methods.c | cut -c 2- | grep -v AuthStatus); do
+# etcd 3.4 lacks AuthStatus and RangeStream.
+for method in $(grep -oE '"/(etcdserver|v3)[^"]*' raftstore/etcd/methods.c | cut -c 2- | grep -vE 'AuthStatus|RangeStream'); do
     a=$(grpc_status 25311 "$method") b=$(grpc_status 25331 "$method")
     [ -n "$a" ] && [ "$a" = "$b" ] || echo "$method: ours: $a; etcd: $b" >>"$work/differ"
 done
