@@ -208,7 +208,7 @@ leader() { # prints the name of the leading member; of two that say so (one may 
     local line best='' name tries=0 deadline=$((SECONDS + 20))
     while [ $SECONDS -lt "$deadline" ]; do
         tries=$((tries + 1)) # a busy machine needs more than a second
-        best=$(status_lines $((tries < 3 ? tries : 5)) | awk -F', ' '$5 == "true" {print $7, $1}' | sort -n | tail -n 1)
+        best=$(status_lines $((tries < 3 ? tries : 5)) | awk -F', ' '$9 == "true" {print $11, $1}' | sort -n | tail -n 1)
         line=${best#* }
         for name in "${members[@]}"; do
             [ -n "$line" ] && [ "$line" = "$(endpoints "$name")" ] && { echo "$name"; return; }

@@ -59,6 +59,8 @@ struct store_client *store_client_new(struct env *env, const struct store_client
 void store_client_close(struct store_client *c, void (*closed)(void *arg), void *arg);
 /* Asks the codec's `ready` again. Must not be called from a callback of the client. */
 void store_client_resume(struct store_client *c);
+/* A header for events, which have none: the connected member, and the term of the latest response. */
+struct kv_header store_client_header(const struct store_client *c, int64_t revision);
 bool store_client_is_local(const struct store_client *c); /* its only endpoint is on the host of `own_address` */
 /* Appends the store's cluster ID in hex digits. They are zeros until a member has responded. */
 void store_client_print_cluster(const struct store_client *c, struct buf *out);

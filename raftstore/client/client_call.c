@@ -646,13 +646,20 @@ static bool decode_body(struct client_call *k, enum store_result_kind kind, stru
     return false;
 }
 
+struct kv_header store_client_header(const struct store_client *c, int64_t revision)
+{
+    struct kv_header h = {.member_id = c->member_id, .revision = revision, .term = c->term};
+    memcpy(h.cluster_id, c->cluster_id, STORE_ID_BYTES);
+    return h;
+}
+
 static void call_succeeded(struct client_call *k, const struct store_result *head, uint64_t term, struct unpack *u)
 {
     struct store_client *c = k->client;
     struct store_call *call = k->call;
     struct unpack own = keep_rest(k, u);
-    call->header = (struct kv_header){.member_id = c->member_id, .revision = head->revision, .term = term};
-    memcpy(call->header.cluster_id, c->cluster_id, STORE_ID_BYTES);
+    c->term = term;
+    call->header = store_client_header(c, head->revision);
     if (decode_body(k, head->kind, &own) && unpack_done(&own)) {
         call_done(k, 0, NULL);
     } else if (k->type == STORE_STATUS && own.bad && own.in.size == 0) { /* it has too few values */

@@ -106,6 +106,7 @@ struct store_client {
     uint64_t next_sequence;
     uint8_t cluster_id[STORE_ID_BYTES];
     uint64_t member_id;
+    uint64_t term; /* of the latest response */
     struct err last; /* why there is no connection */
     struct client_leader leader;
     struct closing close;

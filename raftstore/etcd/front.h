@@ -15,6 +15,11 @@
 /* etcd's Go client can refuse a server that is two minor versions older than itself. */
 #define ETCD_API_VERSION "3.7.4"
 #define ETCD_CLUSTER_VERSION "3.7.0"
+
+/* The values of etcd's HashKV. */
+static inline uint32_t etcd_short_hash(uint64_t hash) { return (uint32_t)(hash ^ hash >> 32); }
+static inline int64_t etcd_compact_revision(int64_t revision) { return revision == 0 ? -1 : revision; }
+
 #define ETCD_PLAIN_REFUSAL                                                                                             \
     "raftstore: clients without TLS are served on loopback only: start the member with --ca, --cert and --key, or "    \
     "with --plain-etcd-clients"

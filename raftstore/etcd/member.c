@@ -167,8 +167,8 @@ void etcd_hash(struct caller *caller, uint64_t id, const struct kv_header *h, co
         return;
     }
     struct buf *out = etcd_response_begin(c, h, &mark);
-    proto_put_uint(out, 2, (uint32_t)(m->keys ^ m->keys >> 32));
-    proto_put_uint(out, 3, m->compact_revision == 0 ? UINT64_MAX : (uint64_t)m->compact_revision); /* -1: none */
+    proto_put_uint(out, 2, etcd_short_hash(m->keys));
+    proto_put_uint(out, 3, (uint64_t)etcd_compact_revision(m->compact_revision));
     proto_put_uint(out, 4, (uint64_t)h->revision);
     etcd_response_end(c, mark);
 }

@@ -30,7 +30,7 @@ static int run_shell(struct rsctl *r);
 const struct rsctl_verb rsctl_verbs[] = {
     {"get", "KEY [END]", "get keys and their values", rsctl_get,
      "kind namespace all-namespaces pretty prefix from-key keys-only count-only print-value-only limit order sort-by rev consistency min-mod-rev max-mod-rev "
-     "min-create-rev max-create-rev at archive backup-key",
+     "min-create-rev max-create-rev stream at archive backup-key",
      "  rsctl get greeting\n  rsctl get --prefix --keys-only /registry/pods/\n  rsctl get greeting --rev 7 -w json\n"
      "  rsctl get -k pods -n default web-0\n  rsctl get -k deploy web --at 14:05\n  rsctl get -k deployments --all-namespaces --keys-only\n", "simple json fields table", 0},
     {"put", "KEY [VALUE]", "set a key; without VALUE, the value is read from standard input", rsctl_put,
@@ -45,7 +45,7 @@ const struct rsctl_verb rsctl_verbs[] = {
     {"endpoint", "status|health|hashkv", "show the status, health or hash of each member in --endpoints", rsctl_endpoint, "cluster", "  rsctl endpoint status --cluster -w table\n", "simple json fields table", 0},
     {"member", "list|add NAME|promote ID|remove ID|update ID", "list or change the members of the cluster", rsctl_member,
      "consistency peer-urls client-urls learner force", "  rsctl member list\n  rsctl member add m4 --peer-urls 10.0.0.4:2380\n", "simple json fields table", 0},
-    {"alarm", "list|disarm", "show the alarms of each member in --endpoints; disarm fails while one lasts", rsctl_alarm, "cluster", "  rsctl alarm list --cluster\n", "simple json", 0},
+    {"alarm", "list|disarm", "show the alarms of each member in --endpoints; disarm fails while one lasts", rsctl_alarm, "cluster", "  rsctl alarm list --cluster\n", "simple json fields", 0},
     {"defrag", "", "only check that the members respond, for scripts of etcdctl: the store needs no defragmentation", rsctl_defrag, "cluster", "  rsctl defrag --cluster\n", "simple", 0},
     {"move-leader", "ID", "transfer leadership to another voter", rsctl_move_leader, "", "  rsctl move-leader 00000000000000a2\n", "simple json", 0},
     {"lease", "grant TTL|revoke ID|timetolive ID|keep-alive ID|list", "manage leases, whose keys are deleted unless the lease is renewed", rsctl_lease, "keys once",

@@ -22,7 +22,7 @@ struct rsctl_flags {
     const char *at, *since, *until, *archive, *backup_key, *encryption_config;
     unsigned timeout_ms, dial_timeout_ms, duration_ms, interval_ms;
     bool hex, prefix, from_key, keys_only, count_only, value_only, prev_kv, ignore_value, ignore_lease, progress_notify,
-        interactive, range, physical, keys, once, learner, force, mark_compacted, listen, auto_compact, cluster, all_namespaces, pretty, dry_run, skip_hash_check, kubernetes;
+        interactive, range, physical, stream, keys, once, learner, force, mark_compacted, listen, auto_compact, cluster, all_namespaces, pretty, dry_run, skip_hash_check, kubernetes;
     const char *lease_text; /* hexadecimal */
     int64_t limit, rev, lease, min_mod, max_mod, min_create, max_create, bump_revision, depth, ttl, samples;
 };
@@ -167,22 +167,23 @@ int rsctl_range(const struct rsctl_flags *f, struct kv_span span, struct kv_rang
 /* rsctl_print.c */
 void print_header_json(struct buf *out, const struct kv_header *h);
 void print_header_json_hex(struct buf *out, const struct kv_header *h); /* IDs as strings */
-void print_header_fields(struct buf *out, const struct kv_header *h);
+void print_header_members(struct buf *out, const struct kv_header *h);  /* of JSON, without the braces */
+void print_id_field(struct rsctl *r, const char *name, uint64_t id);    /* hexadecimal with --hex */
+void print_lease_field(struct rsctl *r, const char *before, const char *name, int64_t id);
+void print_header_fields(struct rsctl *r, const struct kv_header *h);
 const char *print_size(struct arena *a, uint64_t bytes); /* for people: 2.1 MB */
-void print_base64(struct buf *out, struct slice bytes);
-void print_quoted(struct buf *out, struct slice bytes); /* what is no plain ASCII as \x.. */
 void print_id(struct buf *out, const uint8_t id[16]); /* of a cluster */
 void print_key(struct rsctl *r, struct slice key);     /* with --kind as a name */
 void print_value(struct rsctl *r, struct slice value); /* with --pretty JSON as people read it */
 void print_kv(struct rsctl *r, const struct kv *kv);
-void print_kv_fields(struct buf *out, const char *before, const struct kv *kv); /* before: of each name */
+void print_kv_fields(struct rsctl *r, const char *before, const struct kv *kv); /* before: of each name */
 void print_kv_json(struct buf *out, const struct kv *kv);
 void print_range(struct rsctl *r, const struct kv_header *h, const struct kv_range_result *range);
 void print_put(struct rsctl *r, const struct kv_header *h, const struct kv_op_result *result);
 void print_del(struct rsctl *r, const struct kv_header *h, const struct kv_op_result *result);
 void print_txn(struct rsctl *r, const struct kv_header *h, const struct kv_txn_result *txn);
 
-#define PRINT_COLUMNS_MAX 12
+#define PRINT_COLUMNS_MAX 18
 struct print_table {
     size_t columns;
     const char *const *names;

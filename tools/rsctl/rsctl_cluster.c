@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
 #include "raftstore/etcd/front.h"
+#include "tools/rsctl/rsctl_words.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -110,6 +111,8 @@ static void status_json(struct rsctl *r, const struct endpoint *e, bool first)
                ETCD_API_VERSION, (unsigned long long)s->state_bytes, (unsigned long long)s->leader, (unsigned long long)s->last_index,
                (unsigned long long)e->call.call.header.term, (unsigned long long)s->applied_index,
                (long long)s->compact_revision, (unsigned long long)s->log_bytes, (unsigned long long)s->formats, s->learner ? "true" : "false");
+    buf_printf(&r->out, ",\"dbSizeInUse\":%llu,\"storageVersion\":\"" ETCD_STORAGE_VERSION "\",\"dbSizeQuota\":%llu,\"downgradeInfo\":{}",
+               (unsigned long long)s->state_bytes, (unsigned long long)s->quota_bytes);
     if (s->witness)
         buf_append_str(&r->out, ",\"isWitness\":true");
     if (s->needed != 0)
@@ -122,26 +125,25 @@ static void status_json(struct rsctl *r, const struct endpoint *e, bool first)
 static void status_fields(struct rsctl *r, const struct endpoint *e)
 {
     const struct store_status_result *s = &e->call.call.status;
-    print_header_fields(&r->out, &e->call.call.header);
-    buf_printf(&r->out, "\"Version\" : \"%s\"\n\"DBSize\" : %llu\n\"Leader\" : %llu\n\"IsLearner\" : %s\n\"RaftIndex\" : %llu\n"
-                        "\"RaftAppliedIndex\" : %llu\n",
-               ETCD_API_VERSION, (unsigned long long)s->state_bytes, (unsigned long long)s->leader,
-               s->learner ? "true" : "false", (unsigned long long)s->last_index, (unsigned long long)s->applied_index);
+    print_header_fields(r, &e->call.call.header);
+    buf_printf(&r->out, "\"Version\" : \"" ETCD_API_VERSION "\"\n\"StorageVersion\" : \"" ETCD_STORAGE_VERSION "\"\n"
+                        "\"DBSize\" : %llu\n\"DBSizeInUse\" : %llu\n\"DBSizeQuota\" : %llu\n\"Leader\" : %llu\n\"IsLearner\" : %s\n"
+                        "\"RaftIndex\" : %llu\n\"RaftAppliedIndex\" : %llu\n\"Errors\" : [%s]\n\"Endpoint\" : \"%s\"\n"
+                        "\"DowngradeTargetVersion\" : \"\"\n\"DowngradeEnabled\" : false\n",
+               (unsigned long long)s->state_bytes, (unsigned long long)s->state_bytes, (unsigned long long)s->quota_bytes,
+               (unsigned long long)s->leader, s->learner ? "true" : "false", (unsigned long long)s->last_index,
+               (unsigned long long)s->applied_index, status_error(s) != NULL ? status_error(s) : "", e->address);
     if (s->witness)
         buf_append_str(&r->out, "\"IsWitness\" : true\n");
     if (s->needed != 0)
         buf_printf(&r->out, "\"Needs\" : %llu\n", (unsigned long long)s->needed);
-    if (status_error(s) != NULL)
-        buf_printf(&r->out, "\"Errors\" : [%s]\n", status_error(s));
-    buf_printf(&r->out, "\"Endpoint\" : \"%s\"\n\n", e->address);
+    buf_append_char(&r->out, '\n');
 }
 
 static const char *error_cell(struct arena *a, const struct store_status_result *s)
 {
-    if (s->disk_hangs || s->is_lossy || s->stalled)
+    if (status_error(s) != NULL)
         return status_error(s);
-    if (s->leader == 0)
-        return "no leader";
     return s->needed == 0 ? "" : arena_printf(a, "needs member %llx, which is down and alone has the latest entries: start it", (unsigned long long)s->needed);
 }
 
@@ -151,10 +153,11 @@ static void status_row(struct print_table *t, const struct endpoint *e)
     const struct kv_header *h = &e->call.call.header;
     struct arena a = {0};
     const char *cells[] = {
-        e->address, arena_printf(&a, "%llx", (unsigned long long)h->member_id), ETCD_API_VERSION, print_size(&a, s->state_bytes),
+        e->address, arena_printf(&a, "%llx", (unsigned long long)h->member_id), ETCD_API_VERSION, ETCD_STORAGE_VERSION,
+        print_size(&a, s->state_bytes), print_size(&a, s->state_bytes), "0%", print_size(&a, s->quota_bytes),
         s->role == STORE_LEADER ? "true" : "false", s->learner ? "true" : "false", arena_printf(&a, "%llu", (unsigned long long)h->term),
         arena_printf(&a, "%llu", (unsigned long long)s->last_index), arena_printf(&a, "%llu", (unsigned long long)s->applied_index),
-        arena_printf(&a, "%lld", (long long)h->revision), error_cell(&a, s),
+        error_cell(&a, s), "", "false", arena_printf(&a, "%lld", (long long)h->revision),
         s->witness ? "true" : "false"};
     print_table_add(t, cells);
     arena_clear(&a);
@@ -162,8 +165,9 @@ static void status_row(struct print_table *t, const struct endpoint *e)
 
 static int run_status(struct rsctl *r, struct endpoint *all)
 {
-    static const char *const names[] = {"ENDPOINT", "ID", "VERSION", "DB SIZE", "IS LEADER", "IS LEARNER", "RAFT TERM",
-                                        "RAFT INDEX", "RAFT APPLIED INDEX", "REVISION", "ERRORS", "IS WITNESS"};
+    static const char *const names[] = {"ENDPOINT", "ID", "VERSION", "STORAGE VERSION", "DB SIZE", "IN USE", "PERCENTAGE NOT IN USE", "QUOTA",
+                                        "IS LEADER", "IS LEARNER", "RAFT TERM", "RAFT INDEX", "RAFT APPLIED INDEX", "ERRORS",
+                                        "DOWNGRADE TARGET VERSION", "DOWNGRADE ENABLED", "REVISION", "IS WITNESS"};
     struct print_table t = {.columns = ARRAY_LEN(names) - 1, .names = names};
     bool first = true;
     ask_all(r, all, store_status);
@@ -204,19 +208,19 @@ static int run_hashkv(struct rsctl *r, struct endpoint *all)
         if (all[i].status.status == 0 && !store_status_has_leader(&all[i].status.call.status))
             rsctl_warn("%s %s, so its data may be old", all[i].address,
                        all[i].status.call.status.is_lossy ? "loses packets" : "has no leader");
+        const unsigned hash = etcd_short_hash(call->hashkv.hash);
+        const long long revision = call->header.revision, compacted = etcd_compact_revision(call->hashkv.compact_revision);
         if (r->format == RSCTL_JSON) {
             buf_printf(&r->out, "%s{\"Endpoint\":\"%s\",\"HashKV\":{\"header\":", t.row_count == 0 ? "[" : ",", all[i].address);
             print_header_json(&r->out, &call->header);
-            buf_printf(&r->out, ",\"hash\":%llu,\"compact_revision\":%lld}}", (unsigned long long)call->hashkv.hash,
-                       (long long)call->hashkv.compact_revision);
+            buf_printf(&r->out, ",\"hash\":%u,\"compact_revision\":%lld,\"hash_revision\":%lld}}", hash, compacted, revision);
         }
         if (r->format == RSCTL_FIELDS) {
-            print_header_fields(&r->out, &call->header);
-            buf_printf(&r->out, "\"Endpoint\" : \"%s\"\n\"Hash\" : %llu\n\"CompactRevision\" : %lld\n\n", all[i].address,
-                       (unsigned long long)call->hashkv.hash, (long long)call->hashkv.compact_revision);
+            print_header_fields(r, &call->header);
+            buf_printf(&r->out, "\"Endpoint\" : \"%s\"\n\"Hash\" : %u\n\"HashRevision\" : %lld\n\"CompactRevision\" : %lld\n\n",
+                       all[i].address, hash, revision, compacted);
         }
-        const char *cells[] = {all[i].address, arena_printf(&a, "%016llx", (unsigned long long)call->hashkv.hash),
-                               arena_printf(&a, "%lld", (long long)call->header.revision),
+        const char *cells[] = {all[i].address, arena_printf(&a, "%u", hash), arena_printf(&a, "%lld", revision),
                                arena_printf(&a, "%llu", (unsigned long long)call->hashkv.applied_index),
                                arena_printf(&a, "%016llx", (unsigned long long)call->hashkv.state_hash)};
         print_table_add(&t, cells);
@@ -249,7 +253,7 @@ static int run_health(struct rsctl *r, struct endpoint *all)
         else if (r->format == RSCTL_SIMPLE)
             fprintf(stderr, "%s is unhealthy: failed to commit proposal: %s\n", e->address, e->call.why.message);
         else if (r->format == RSCTL_FIELDS)
-            buf_printf(&r->out, "\"Endpoint\" : \"%s\"\n\"Health\" : %s\n\"Took\" : \"%s\"\n\"Error\" : \"%s\"\n\n", e->address,
+            buf_printf(&r->out, "\"Endpoint\" : \"%s\"\n\"Health\" : %s\n\"Took\" : %s\n\"Error\" : %s\n\n", e->address,
                        well ? "true" : "false", took, cells[3]);
         else if (r->format == RSCTL_JSON) {
             buf_printf(&r->out, "%s{\"endpoint\":\"%s\",\"health\":%s,\"took\":\"%s\"", i == 0 ? "[" : ",", e->address,
@@ -296,35 +300,48 @@ int rsctl_endpoint(struct rsctl *r)
     return rsctl_usage("endpoint requires one of status, health, hashkv");
 }
 
-static void members_json(struct rsctl *r, const struct store_call *call)
+static void member_json(struct rsctl *r, const struct store_member *m)
+{
+    buf_printf(&r->out, r->flags.hex ? "{\"ID\":\"%llx\",\"name\":" : "{\"ID\":%llu,\"name\":", (unsigned long long)m->id);
+    json_print_string(m->name, &r->out);
+    buf_append_str(&r->out, ",\"peerURLs\":[");
+    json_print_string(m->peer_address, &r->out);
+    buf_append_str(&r->out, "],\"clientURLs\":[");
+    json_print_string(m->client_address, &r->out);
+    buf_printf(&r->out, "]%s%s}", m->voter ? "" : ",\"isLearner\":true", m->witness ? ",\"isWitness\":true" : "");
+}
+
+/* `added`: the ID of the member that is printed once more; 0: none. */
+static void members_json(struct rsctl *r, const struct store_call *call, uint64_t added)
 {
     buf_append_str(&r->out, "{\"header\":");
     (r->flags.hex ? print_header_json_hex : print_header_json)(&r->out, &call->header);
+    for (size_t i = 0; i < call->members.count; i++)
+        if (call->members.members[i].id == added) {
+            buf_append_str(&r->out, ",\"member\":");
+            member_json(r, &call->members.members[i]);
+        }
+
     buf_append_str(&r->out, ",\"members\":[");
     for (size_t i = 0; i < call->members.count; i++) {
-        const struct store_member *m = &call->members.members[i];
-        buf_printf(&r->out, r->flags.hex ? "%s{\"ID\":\"%llx\",\"name\":" : "%s{\"ID\":%llu,\"name\":", i > 0 ? "," : "", (unsigned long long)m->id);
-        json_print_string(m->name, &r->out);
-        buf_append_str(&r->out, ",\"peerURLs\":[");
-        json_print_string(m->peer_address, &r->out);
-        buf_append_str(&r->out, "],\"clientURLs\":[");
-        json_print_string(m->client_address, &r->out);
-        buf_printf(&r->out, "]%s%s}", m->voter ? "" : ",\"isLearner\":true", m->witness ? ",\"isWitness\":true" : "");
+        buf_append_str(&r->out, i > 0 ? "," : "");
+        member_json(r, &call->members.members[i]);
     }
     buf_append_str(&r->out, "]}\n");
 }
 
 static void members_fields(struct rsctl *r, const struct store_call *call)
 {
-    print_header_fields(&r->out, &call->header);
+    print_header_fields(r, &call->header);
     for (size_t i = 0; i < call->members.count; i++) {
         const struct store_member *m = &call->members.members[i];
-        buf_printf(&r->out, "\"ID\" : %llu\n\"Name\" : ", (unsigned long long)m->id);
-        print_quoted(&r->out, m->name);
+        print_id_field(r, "ID", m->id);
+        buf_append_str(&r->out, "\"Name\" : ");
+        words_quote(&r->out, m->name);
         buf_append_str(&r->out, "\n\"PeerURL\" : ");
-        print_quoted(&r->out, m->peer_address);
+        words_quote(&r->out, m->peer_address);
         buf_append_str(&r->out, "\n\"ClientURL\" : ");
-        print_quoted(&r->out, m->client_address);
+        words_quote(&r->out, m->client_address);
         buf_printf(&r->out, "\n\"IsLearner\" : %s\n%s\n", m->voter ? "false" : "true", m->witness ? "\"IsWitness\" : true\n" : "");
     }
 }
@@ -336,8 +353,12 @@ static void print_members(struct rsctl *r, struct store_call *call)
     for (size_t i = 0; i < call->members.count; i++) /* a column that only clusters with one have */
         if (call->members.members[i].witness)
             t.columns = ARRAY_LEN(names);
-    if (r->format == RSCTL_JSON || r->format == RSCTL_FIELDS) {
-        (r->format == RSCTL_JSON ? members_json : members_fields)(r, call);
+    if (r->format == RSCTL_JSON) {
+        members_json(r, call, 0);
+        return;
+    }
+    if (r->format == RSCTL_FIELDS) {
+        members_fields(r, call);
         return;
     }
     for (size_t i = 0; i < call->members.count; i++) {
@@ -380,7 +401,10 @@ static void print_change(struct rsctl *r, struct store_call *call, const char *w
 /* And how the new process is to be started, for the id must be the one that was announced. */
 static void print_added(struct rsctl *r, struct store_call *call)
 {
-    print_change(r, call, r->member.automatic ? "added as a learner, promoted when in sync, to" : "added as a learner to");
+    if (r->format == RSCTL_JSON)
+        members_json(r, call, r->member.id);
+    else
+        print_change(r, call, r->member.automatic ? "added to" : "added as learner to");
     if (r->format != RSCTL_SIMPLE)
         return;
     buf_printf(&r->out, "\nraftstore --member-id %016llx --cluster-id ", (unsigned long long)r->member.id);
@@ -401,12 +425,15 @@ static void print_promoted(struct rsctl *r, struct store_call *call) { print_cha
 static void print_removed(struct rsctl *r, struct store_call *call) { print_change(r, call, "removed from"); }
 static void print_updated(struct rsctl *r, struct store_call *call) { print_change(r, call, "updated in"); }
 
+static void note_leader(struct rsctl *r, struct store_call *call) { *(uint64_t *)r->verb_data = call->status.leader; }
+
 static void print_led(struct rsctl *r, struct store_call *call)
 {
     if (r->format == RSCTL_JSON)
-        members_json(r, call);
+        members_json(r, call, 0);
     else
-        buf_printf(&r->out, "Leadership transferred to %llx\n", (unsigned long long)r->member.id);
+        buf_printf(&r->out, "Leadership transferred from %llx to %llx\n", (unsigned long long)*(uint64_t *)r->verb_data,
+                   (unsigned long long)r->member.id);
 }
 
 static int change(struct rsctl *r, void (*print)(struct rsctl *r, struct store_call *call))
@@ -495,5 +522,15 @@ int rsctl_move_leader(struct rsctl *r)
     if (r->argument_count != 1 || !parse_member_id(r->arguments[0], &r->member.id))
         return rsctl_usage("move-leader requires the ID of a member, in hexadecimal");
     r->member.verb = STORE_MEMBER_LEAD;
-    return change(r, print_led);
+
+    uint64_t former = 0;
+    struct rsctl_call status;
+    r->verb_data = &former;
+    rsctl_call_init(&status, r, note_leader);
+    store_status(rsctl_client(r), &status.call, r->flags.timeout_ms);
+    int code = rsctl_finish(&status);
+    if (code == RSCTL_OK)
+        code = change(r, print_led);
+    r->verb_data = NULL;
+    return code;
 }

@@ -3,38 +3,68 @@
 
 #include "tools/rsctl/rsctl.h"
 
+#include "common/encoding/base64.h"
+#include "tools/rsctl/rsctl_words.h"
+
+/* etcdctl has the header's fields at the top. rsctl's own format, which is stable, has "header". */
 static void begin_json(struct rsctl *r, struct store_call *call)
 {
-    buf_append_str(&r->out, "{\"header\":");
+    buf_append_char(&r->out, '{');
+    print_header_members(&r->out, &call->header);
+    buf_append_str(&r->out, ",\"header\":");
     print_header_json(&r->out, &call->header);
 }
 
-/* Id, times and, when they were asked for, keys; `remaining_s` -1: it is gone. */
-static void print_lease(struct rsctl *r, struct store_call *call, int64_t id, int64_t granted_s, int64_t remaining_s)
+static void print_times_json(struct rsctl *r, int64_t id, int64_t granted_s, int64_t remaining_s)
 {
-    const struct store_lease *l = call->leases.count > 0 ? call->leases.leases : NULL;
+    buf_printf(&r->out, ",\"id\":%lld,\"granted-ttl\":%lld,\"ttl\":%lld", (long long)id, (long long)granted_s, (long long)remaining_s);
+}
+
+static void print_lease_fields(struct rsctl *r, struct store_call *call, int64_t id, int64_t granted_s, int64_t remaining_s)
+{
+    print_header_fields(r, &call->header);
+    print_lease_field(r, "", "ID", id);
+    buf_printf(&r->out, "\"TTL\" : %lld\n\"GrantedTTL\" : %lld\n", (long long)remaining_s, (long long)granted_s);
+}
+
+/* A lease that was granted or renewed; `granted_s` 0: it is gone. `more` are further members of the JSON. */
+static void print_fresh_lease(struct rsctl *r, struct store_call *call, int64_t id, int64_t granted_s, const char *more)
+{
+    const int64_t remaining_s = granted_s > 0 ? granted_s : -1;
     if (r->format == RSCTL_FIELDS) {
-        print_header_fields(&r->out, &call->header);
-        buf_printf(&r->out, "\"ID\" : %lld\n\"TTL\" : %lld\n\"GrantedTTL\" : %lld\n", (long long)id, (long long)remaining_s, (long long)granted_s);
-    } else {
-        begin_json(r, call);
-        buf_printf(&r->out, ",\"id\":%lld,\"granted-ttl\":%lld,\"ttl\":%lld", (long long)id, (long long)granted_s, (long long)remaining_s);
+        print_lease_fields(r, call, id, granted_s, remaining_s);
+        return;
     }
-    if (r->format == RSCTL_JSON && l != NULL && r->flags.keys) {
-        buf_append_str(&r->out, ",\"keys\":[");
-        for (size_t i = 0; i < l->key_count; i++) {
-            buf_append_str(&r->out, i == 0 ? "\"" : ",\"");
-            print_base64(&r->out, l->keys[i]);
-            buf_append_char(&r->out, '"');
+    begin_json(r, call);
+    buf_printf(&r->out, ",\"ID\":%lld,\"TTL\":%lld%s", (long long)id, (long long)granted_s, more);
+    print_times_json(r, id, granted_s, remaining_s);
+    buf_append_str(&r->out, "}\n");
+}
+
+/* `l` NULL: it is gone. */
+static void print_lease(struct rsctl *r, struct store_call *call, int64_t id, const struct store_lease *l)
+{
+    const int64_t granted_s = l != NULL ? l->granted_s : 0, remaining_s = l != NULL ? (int64_t)(l->remaining_ms / 1000) : -1;
+    const bool has_keys = l != NULL && r->flags.keys;
+    if (r->format == RSCTL_FIELDS) {
+        print_lease_fields(r, call, id, granted_s, remaining_s);
+        for (size_t i = 0; has_keys && i < l->key_count; i++) {
+            buf_append_str(&r->out, "\"Key\" : ");
+            words_quote(&r->out, l->keys[i]);
+            buf_append_char(&r->out, '\n');
         }
-        buf_append_char(&r->out, ']');
+        return;
     }
-    for (size_t i = 0; r->format == RSCTL_FIELDS && l != NULL && r->flags.keys && i < l->key_count; i++) {
-        buf_append_str(&r->out, "\"Key\" : ");
-        print_quoted(&r->out, l->keys[i]);
-        buf_append_char(&r->out, '\n');
+
+    begin_json(r, call);
+    print_times_json(r, id, granted_s, remaining_s);
+    buf_append_str(&r->out, has_keys ? ",\"keys\":[" : ",\"keys\":null");
+    for (size_t i = 0; has_keys && i < l->key_count; i++) {
+        buf_append_str(&r->out, i == 0 ? "\"" : ",\"");
+        base64_append(&r->out, l->keys[i]);
+        buf_append_char(&r->out, '"');
     }
-    buf_append_str(&r->out, r->format == RSCTL_JSON ? "}\n" : "");
+    buf_append_str(&r->out, has_keys ? "]}\n" : "}\n");
 }
 
 static int64_t asked_id(const struct rsctl *r)
@@ -50,7 +80,7 @@ static void print_grant(struct rsctl *r, struct store_call *call)
     if (r->format == RSCTL_SIMPLE)
         buf_printf(&r->out, "lease %016llx granted with TTL(%llds)\n", (unsigned long long)l->id, (long long)l->granted_s);
     else
-        print_lease(r, call, l->id, l->granted_s, (int64_t)(l->remaining_ms / 1000));
+        print_fresh_lease(r, call, l->id, l->granted_s, ",\"Error\":\"\"");
 }
 
 static void print_revoke(struct rsctl *r, struct store_call *call)
@@ -58,9 +88,10 @@ static void print_revoke(struct rsctl *r, struct store_call *call)
     if (r->format == RSCTL_SIMPLE) {
         buf_printf(&r->out, "lease %016llx revoked\n", (unsigned long long)asked_id(r));
     } else if (r->format == RSCTL_FIELDS) {
-        print_header_fields(&r->out, &call->header);
+        print_header_fields(r, &call->header);
     } else {
-        begin_json(r, call);
+        buf_append_str(&r->out, "{\"header\":");
+        print_header_json(&r->out, &call->header);
         buf_append_str(&r->out, "}\n");
     }
 }
@@ -77,10 +108,7 @@ static void print_time_to_live(struct rsctl *r, struct store_call *call)
 {
     const struct store_lease *l = call->leases.leases;
     if (r->format != RSCTL_SIMPLE) {
-        if (call->leases.count == 0)
-            print_lease(r, call, asked_id(r), 0, -1);
-        else
-            print_lease(r, call, l->id, l->granted_s, (int64_t)(l->remaining_ms / 1000));
+        print_lease(r, call, asked_id(r), call->leases.count > 0 ? l : NULL);
     } else if (call->leases.count == 0) {
         buf_printf(&r->out, "lease %016llx already expired\n", (unsigned long long)asked_id(r));
     } else {
@@ -99,7 +127,7 @@ static void print_list(struct rsctl *r, struct store_call *call)
         begin_json(r, call);
         buf_append_str(&r->out, ",\"leases\":[");
     } else if (r->format == RSCTL_FIELDS) {
-        print_header_fields(&r->out, &call->header);
+        print_header_fields(r, &call->header);
     } else {
         buf_printf(&r->out, "found %zu leases\n", list->count);
     }
@@ -107,7 +135,7 @@ static void print_list(struct rsctl *r, struct store_call *call)
         if (r->format == RSCTL_JSON)
             buf_printf(&r->out, "%s{\"id\":%lld}", i == 0 ? "" : ",", (long long)list->leases[i].id);
         else if (r->format == RSCTL_FIELDS)
-            buf_printf(&r->out, "\"ID\" : %lld\n", (long long)list->leases[i].id);
+            print_lease_field(r, "", "ID", list->leases[i].id);
         else
             buf_printf(&r->out, "%016llx\n", (unsigned long long)list->leases[i].id);
     buf_append_str(&r->out, r->format == RSCTL_JSON ? "]}\n" : "");
@@ -119,7 +147,7 @@ static void print_keep_alive(struct rsctl *r, struct store_call *call)
     bool there = call->leases.count > 0;
     r->lease_ttl_s = there ? l->granted_s : 0;
     if (r->format != RSCTL_SIMPLE)
-        print_lease(r, call, asked_id(r), r->lease_ttl_s, there ? r->lease_ttl_s : -1);
+        print_fresh_lease(r, call, asked_id(r), r->lease_ttl_s, "");
     else if (there)
         buf_printf(&r->out, "lease %016llx keepalived with TTL(%lld)\n", (unsigned long long)l->id, (long long)l->granted_s);
     else

@@ -3,9 +3,11 @@
 
 #include "tools/rsctl/rsctl.h"
 
+#include "common/encoding/base64.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
 #include "tools/rsctl/rsctl_kinds.h"
+#include "tools/rsctl/rsctl_words.h"
 
 static void print_hex(struct buf *out, struct slice bytes)
 {
@@ -62,37 +64,6 @@ void print_value(struct rsctl *r, struct slice value)
     json_doc_free(d);
 }
 
-void print_base64(struct buf *out, struct slice bytes)
-{
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    for (size_t i = 0; i < bytes.size; i += 3) {
-        uint32_t v = (uint32_t)(uint8_t)bytes.data[i] << 16;
-        v |= i + 1 < bytes.size ? (uint32_t)(uint8_t)bytes.data[i + 1] << 8 : 0;
-        v |= i + 2 < bytes.size ? (uint8_t)bytes.data[i + 2] : 0;
-        buf_append_char(out, digits[v >> 18]);
-        buf_append_char(out, digits[v >> 12 & 63]);
-        buf_append_char(out, i + 1 < bytes.size ? digits[v >> 6 & 63] : '=');
-        buf_append_char(out, i + 2 < bytes.size ? digits[v & 63] : '=');
-    }
-}
-
-void print_quoted(struct buf *out, struct slice bytes)
-{
-    buf_append_char(out, '"');
-    for (size_t i = 0; i < bytes.size; i++) {
-        char c = bytes.data[i];
-        if (c == '"' || c == '\\')
-            buf_printf(out, "\\%c", c);
-        else if (c >= ' ' && c < 127)
-            buf_append_char(out, c);
-        else if (c == '\n')
-            buf_append_str(out, "\\n");
-        else
-            buf_printf(out, "\\x%02x", (uint8_t)c);
-    }
-    buf_append_char(out, '"');
-}
-
 static uint64_t short_cluster_id(const struct kv_header *h) { return be64_at(h->cluster_id); }
 
 const char *print_size(struct arena *a, uint64_t bytes)
@@ -102,14 +73,22 @@ const char *print_size(struct arena *a, uint64_t bytes)
     size_t unit = 0;
     for (; v >= 1000 && unit + 1 < ARRAY_LEN(units); unit++)
         v /= 1000;
-    return arena_printf(a, unit == 0 || v >= 100 ? "%.0f %s" : "%.1f %s", v, units[unit]);
+    v = (double)(uint64_t)(v * 10 + 0.5) / 10; /* rounded twice, as by etcdctl */
+    return arena_printf(a, unit == 0 || v >= 10 ? "%.0f %s" : "%.1f %s", v, units[unit]);
+}
+
+void print_header_members(struct buf *out, const struct kv_header *h)
+{
+    buf_printf(out, "\"cluster_id\":%llu,\"member_id\":%llu,\"revision\":%lld,\"raft_term\":%llu",
+               (unsigned long long)short_cluster_id(h), (unsigned long long)h->member_id, (long long)h->revision,
+               (unsigned long long)h->term);
 }
 
 void print_header_json(struct buf *out, const struct kv_header *h)
 {
-    buf_printf(out, "{\"cluster_id\":%llu,\"member_id\":%llu,\"revision\":%lld,\"raft_term\":%llu}",
-               (unsigned long long)short_cluster_id(h), (unsigned long long)h->member_id, (long long)h->revision,
-               (unsigned long long)h->term);
+    buf_append_char(out, '{');
+    print_header_members(out, h);
+    buf_append_char(out, '}');
 }
 
 void print_header_json_hex(struct buf *out, const struct kv_header *h)
@@ -119,17 +98,27 @@ void print_header_json_hex(struct buf *out, const struct kv_header *h)
                (unsigned long long)h->term);
 }
 
-void print_header_fields(struct buf *out, const struct kv_header *h)
+void print_id_field(struct rsctl *r, const char *name, uint64_t id)
 {
-    buf_printf(out, "\"ClusterID\" : %llu\n\"MemberID\" : %llu\n\"Revision\" : %lld\n\"RaftTerm\" : %llu\n",
-               (unsigned long long)short_cluster_id(h), (unsigned long long)h->member_id, (long long)h->revision,
-               (unsigned long long)h->term);
+    buf_printf(&r->out, r->flags.hex ? "\"%s\" : %llx\n" : "\"%s\" : %llu\n", name, (unsigned long long)id);
+}
+
+void print_lease_field(struct rsctl *r, const char *before, const char *name, int64_t id)
+{
+    buf_printf(&r->out, r->flags.hex ? "\"%s%s\" : %016llx\n" : "\"%s%s\" : %llu\n", before, name, (unsigned long long)id);
+}
+
+void print_header_fields(struct rsctl *r, const struct kv_header *h)
+{
+    print_id_field(r, "ClusterID", short_cluster_id(h));
+    print_id_field(r, "MemberID", h->member_id);
+    buf_printf(&r->out, "\"Revision\" : %lld\n\"RaftTerm\" : %llu\n", (long long)h->revision, (unsigned long long)h->term);
 }
 
 void print_kv_json(struct buf *out, const struct kv *kv)
 {
     buf_append_str(out, "{\"key\":\"");
-    print_base64(out, kv->key);
+    base64_append(out, kv->key);
     buf_append_char(out, '"');
     if (kv->create_revision != 0)
         buf_printf(out, ",\"create_revision\":%lld", (long long)kv->create_revision);
@@ -139,7 +128,7 @@ void print_kv_json(struct buf *out, const struct kv *kv)
         buf_printf(out, ",\"version\":%lld", (long long)kv->version);
     if (kv->value.size != 0) {
         buf_append_str(out, ",\"value\":\"");
-        print_base64(out, kv->value);
+        base64_append(out, kv->value);
         buf_append_char(out, '"');
     }
     if (kv->lease != 0)
@@ -158,14 +147,16 @@ static void print_kvs_json(struct buf *out, const char *name, const struct kv *k
     buf_append_char(out, ']');
 }
 
-void print_kv_fields(struct buf *out, const char *before, const struct kv *kv)
+void print_kv_fields(struct rsctl *r, const char *before, const struct kv *kv)
 {
+    struct buf *out = &r->out;
     buf_printf(out, "\"%sKey\" : ", before);
-    print_quoted(out, kv->key);
+    words_quote(out, kv->key);
     buf_printf(out, "\n\"%sCreateRevision\" : %lld\n\"%sModRevision\" : %lld\n\"%sVersion\" : %lld\n\"%sValue\" : ", before,
                (long long)kv->create_revision, before, (long long)kv->mod_revision, before, (long long)kv->version, before);
-    print_quoted(out, kv->value);
-    buf_printf(out, "\n\"%sLease\" : %lld\n", before, (long long)kv->lease);
+    words_quote(out, kv->value);
+    buf_append_char(out, '\n');
+    print_lease_field(r, before, "Lease", kv->lease);
 }
 
 void print_kv(struct rsctl *r, const struct kv *kv)
@@ -228,9 +219,9 @@ void print_range(struct rsctl *r, const struct kv_header *h, const struct kv_ran
         buf_append_str(&r->out, "}\n");
         break;
     case RSCTL_FIELDS:
-        print_header_fields(&r->out, h);
+        print_header_fields(r, h);
         for (size_t i = 0; i < range->kv_count; i++)
-            print_kv_fields(&r->out, "", &range->kvs[i]);
+            print_kv_fields(r, "", &range->kvs[i]);
         buf_printf(&r->out, "\"More\" : %s\n\"Count\" : %lld\n", range->more ? "true" : "false", (long long)range->count);
         break;
     case RSCTL_TABLE: print_range_table(r, range); break;
@@ -257,9 +248,9 @@ void print_put(struct rsctl *r, const struct kv_header *h, const struct kv_op_re
         buf_append_str(&r->out, "}\n");
         break;
     case RSCTL_FIELDS:
-        print_header_fields(&r->out, h);
+        print_header_fields(r, h);
         if (result->put.has_prev)
-            print_kv_fields(&r->out, "Prev", &result->put.prev);
+            print_kv_fields(r, "Prev", &result->put.prev);
         break;
     }
 }
@@ -283,70 +274,75 @@ void print_del(struct rsctl *r, const struct kv_header *h, const struct kv_op_re
         buf_append_str(&r->out, "}\n");
         break;
     case RSCTL_FIELDS:
-        print_header_fields(&r->out, h);
+        print_header_fields(r, h);
         buf_printf(&r->out, "\"Deleted\" : %lld\n", (long long)result->delete.deleted);
         for (size_t i = 0; i < result->delete.prev_count; i++)
-            print_kv_fields(&r->out, "Prev", &result->delete.prevs[i]);
+            print_kv_fields(r, "Prev", &result->delete.prevs[i]);
         break;
     }
 }
 
-static void print_op_json(struct buf *out, const struct kv_op_result *op)
+/* One member of an object. */
+static void print_op_json(struct buf *out, const struct kv_op_result *op, int64_t revision)
 {
+    static const char *const names[] = {[KV_OP_RANGE] = "range", [KV_OP_PUT] = "put", [KV_OP_DELETE] = "delete_range", [KV_OP_TXN] = "txn"};
+    buf_printf(out, "\"response_%s\":{\"header\":{\"revision\":%lld}", names[op->kind], (long long)revision);
     switch (op->kind) {
-    case KV_OP_RANGE:
-        buf_append_str(out, "{\"response_range\":{\"header\":{}");
-        print_range_json(out, &op->range);
-        break;
+    case KV_OP_RANGE: print_range_json(out, &op->range); break;
     case KV_OP_PUT:
-        buf_append_str(out, "{\"response_put\":{\"header\":{}");
         if (op->put.has_prev) {
             buf_append_str(out, ",\"prev_kv\":");
             print_kv_json(out, &op->put.prev);
         }
         break;
     case KV_OP_DELETE:
-        buf_printf(out, "{\"response_delete_range\":{\"header\":{},\"deleted\":%lld", (long long)op->delete.deleted);
+        buf_printf(out, ",\"deleted\":%lld", (long long)op->delete.deleted);
         if (op->delete.prev_count > 0)
             print_kvs_json(out, "prev_kvs", op->delete.prevs, op->delete.prev_count);
         break;
-    case KV_OP_TXN: buf_append_str(out, "{\"response_txn\":{"); break; /* the txn language has no nesting */
+    case KV_OP_TXN: break; /* the txn language has no nesting */
     }
-    buf_append_str(out, "}}");
+    buf_append_char(out, '}');
 }
 
+/* etcdctl has each response below "Response". rsctl's own format, which is stable, has it directly. */
 static void print_txn_json(struct rsctl *r, const struct kv_header *h, const struct kv_txn_result *txn)
 {
     buf_append_str(&r->out, "{\"header\":");
     print_header_json(&r->out, h);
     buf_printf(&r->out, ",\"succeeded\":%s,\"responses\":[", txn->succeeded ? "true" : "false");
     for (size_t i = 0; i < txn->result_count; i++) {
-        if (i > 0)
-            buf_append_char(&r->out, ',');
-        print_op_json(&r->out, &txn->results[i]);
+        buf_append_str(&r->out, i > 0 ? ",{\"Response\":{" : "{\"Response\":{");
+        print_op_json(&r->out, &txn->results[i], h->revision);
+        buf_append_str(&r->out, "},");
+        print_op_json(&r->out, &txn->results[i], h->revision);
+        buf_append_char(&r->out, '}');
     }
     buf_append_str(&r->out, "]}\n");
 }
 
 void print_txn(struct rsctl *r, const struct kv_header *h, const struct kv_txn_result *txn)
 {
+    const struct kv_header inner = {.revision = h->revision};
     if (r->format == RSCTL_JSON) {
         print_txn_json(r, h, txn);
         return;
     }
-    if (r->format == RSCTL_FIELDS)
+    if (r->format == RSCTL_FIELDS) {
+        print_header_fields(r, h);
         buf_printf(&r->out, "\"Succeeded\" : %s\n", txn->succeeded ? "true" : "false");
-    else
+    } else {
         buf_append_str(&r->out, txn->succeeded ? "SUCCESS\n" : "FAILURE\n");
+    }
     for (size_t i = 0; i < txn->result_count; i++) {
         const struct kv_op_result *op = &txn->results[i];
-        buf_append_char(&r->out, '\n');
+        buf_append_str(&r->out, r->format == RSCTL_FIELDS ? "" : "\n");
         if (op->kind == KV_OP_RANGE)
-            print_range(r, h, &op->range);
+            print_range(r, &inner, &op->range);
         else if (op->kind == KV_OP_PUT)
-            print_put(r, h, op);
+            print_put(r, &inner, op);
         else if (op->kind == KV_OP_DELETE)
-            print_del(r, h, op);
+            print_del(r, &inner, op);
     }
 }
 

@@ -31,11 +31,11 @@ struct watcher {
     int code;
 };
 
-static void print_events_json(struct rsctl *r, int64_t revision, const struct kv_event *events, size_t n)
+/* etcdctl prints the type as a number, and omits that of a PUT. */
+static void print_event_list(struct rsctl *r, const struct kv_event *events, size_t n, const char *put, const char *delete)
 {
-    buf_printf(&r->out, "{\"header\":{\"revision\":%lld},\"events\":[", (long long)revision);
     for (size_t i = 0; i < n; i++) {
-        buf_printf(&r->out, "%s{\"type\":\"%s\",\"kv\":", i > 0 ? "," : "", events[i].is_delete ? "DELETE" : "PUT");
+        buf_printf(&r->out, "%s{%s\"kv\":", i > 0 ? "," : "", events[i].is_delete ? delete : put);
         print_kv_json(&r->out, &events[i].kv);
         if (events[i].has_prev) {
             buf_append_str(&r->out, ",\"prev_kv\":");
@@ -43,6 +43,20 @@ static void print_events_json(struct rsctl *r, int64_t revision, const struct kv
         }
         buf_append_char(&r->out, '}');
     }
+}
+
+/* etcdctl's fields come first. rsctl's own format, which is stable, follows. */
+static void print_events_json(struct rsctl *r, int64_t revision, const struct kv_event *events, size_t n)
+{
+    const struct kv_header h = store_client_header(r->client, revision);
+    buf_append_str(&r->out, "{\"Header\":");
+    print_header_json(&r->out, &h);
+    buf_append_str(&r->out, ",\"Events\":[");
+    print_event_list(r, events, n, "", "\"type\":1,");
+    buf_append_str(&r->out, "],\"CompactRevision\":0,\"Canceled\":false,\"Created\":false,\"CancelReason\":\"\"");
+
+    buf_printf(&r->out, ",\"header\":{\"revision\":%lld},\"events\":[", (long long)revision);
+    print_event_list(r, events, n, "\"type\":\"PUT\",", "\"type\":\"DELETE\",");
     buf_append_str(&r->out, "]}\n");
 }
 
@@ -110,11 +124,13 @@ static void on_events(struct store_watch *w, int64_t revision, const struct kv_e
     if (r->format == RSCTL_JSON) {
         print_events_json(r, revision, events, n);
     } else if (r->format == RSCTL_FIELDS) {
+        const struct kv_header h = store_client_header(r->client, revision);
+        print_header_fields(r, &h);
         for (size_t i = 0; i < n; i++) {
-            buf_printf(&r->out, "\"Type\" : \"%s\"\n", events[i].is_delete ? "DELETE" : "PUT");
+            buf_printf(&r->out, "\"Type\" : %s\n", events[i].is_delete ? "DELETE" : "PUT");
             if (events[i].has_prev)
-                print_kv_fields(&r->out, "Prev", &events[i].prev);
-            print_kv_fields(&r->out, "", &events[i].kv);
+                print_kv_fields(r, "Prev", &events[i].prev);
+            print_kv_fields(r, "", &events[i].kv);
         }
     } else if (r->format == RSCTL_LINES) {
         print_lines(r, revision, events, n);

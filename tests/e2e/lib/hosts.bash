@@ -52,7 +52,7 @@ write() { # number: into the ConfigMap `moving`
 }
 stores() { [ "$(kubectl get componentstatuses 2>/dev/null | grep -c 'etcd.*"health":"true"')" = 3 ]; }
 # These two need the test's function `store HOST ARGUMENT…`, which runs rsctl against that host's member.
-store_leads() { [ "$(store "$1" endpoint status | cut -d, -f5)" = " true" ]; } # host
+store_leads() { [[ $(store "$1" endpoint status) == *", true, false, "* ]]; } # host
 lead_store() {
     store_leads "$1" || { store "$1" move-leader "$(store "$1" endpoint status | awk -F', ' '{ print $2 }')" && false; }
 }

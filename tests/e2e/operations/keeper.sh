@@ -23,7 +23,7 @@ store=$(keelson status | sed -n 's/^the store is led by \([^,]*\),.*/\1/p')
 endpoint=$(. "$CLUSTER_DIR/rsctl.env" && cut -d, -f"${store#master-}" <<<"$RSCTL_ENDPOINTS")
 [ "$("$bin/rsctl" --endpoints "$endpoint" \
     --cacert "$CLUSTER_DIR/pki/store-ca.crt" --cert "$CLUSTER_DIR/pki/store-client.crt" --key "$CLUSTER_DIR/pki/store-client.key" \
-    endpoint status | cut -d, -f5)" = " true" ] || fail "$store does not lead the store"
+    endpoint status | cut -d, -f9)" = " true" ] || fail "$store does not lead the store"
 
 step "what ends by itself"
 for part in scheduler controllers apiserver raftstore; do kill -9 "$(pid_of master-2 $part)" || fail "kill $part"; done

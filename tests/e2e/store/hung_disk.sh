@@ -21,7 +21,7 @@ writes() {                                                                      
 }
 status() { rsctl --endpoints "${stores[$1]}" endpoint status; }
 health() { nsenter --net="/run/netns/$(tag)-master-$1" curl -s http://127.0.0.1:2381/health; }
-leads() { [ "$(status "$1" | cut -d, -f5)" = " true" ]; }
+leads() { [ "$(status "$1" | cut -d, -f9)" = " true" ]; }
 lead() { leads "$1" || { rsctl move-leader "$(status "$1" | awk -F', ' '{ print $2 }')" && leads "$1"; }; }
 another_leads() { leads 2 || leads 3; }
 hang() {

@@ -71,6 +71,33 @@ ids() { "$1" member list -wjson --hex | jq -c '[.header.cluster_id, .header.memb
 is "hexadecimal IDs" "$(ids ec)" "$(ids rs)"
 ok "arguments and exit codes"
 
+# Both clients ask the same member. rsctl may print further fields, and has its own form of addresses.
+at_member() { timeout 30 etcdctl --endpoints "$RSCTL_ENDPOINTS" "$@"; }
+lease=$(rs lease grant 600 | cut -d' ' -f2)
+succeeds put f $'"é"\t\x01' --lease "$lease"
+printed() { # client, arguments…
+    printf %s "$input" | "$@" | sed -E 's,http://,,g; s/("(ttl|TTL)" ?: ?)(59.|600)/\1600/g; /^"Took"/d; s/,"took":"[^"]*"//'
+}
+for line in "get f" "get none" "del none" "txn" "lease timetolive $lease --keys" "lease timetolive 77" "lease list" \
+    "lease keep-alive --once $lease" "member list" "alarm list" "endpoint health" "endpoint hashkv"; do
+    read -ra words <<<"$line"
+    input=$'\nget f\ndel none\n\n\n'
+    theirs=$(printed at_member "${words[@]}" -w json) ours=$(printed rs "${words[@]}" -w json)
+    jq -e --argjson ours "$ours" '. as $all | [paths(type | . != "object" and . != "array")] |
+        length > 0 and all(. as $path | ($all | getpath($path)) == ($ours | getpath($path)))' <<<"$theirs" >/dev/null ||
+        fail "$line -w json: etcdctl: $theirs; rsctl: $ours"
+    is "$line -w fields" "$(printed at_member "${words[@]}" -w fields | grep -v '^"HashRevision')" \
+        "$(printed rs "${words[@]}" -w fields | grep -vE '^"(Hash|Compact)Revision' |
+            if [[ $line == *keep-alive* ]]; then grep -v Granted; else cat; fi)"
+done
+input=
+first_event() { "$1" watch f --rev 1 -w "$2" -- false 2>/dev/null; }
+is "watch -w json" "$(first_event at_member json | jq -Sc .)" \
+    "$(first_event rs json | jq -Sc 'del(.header, .events, .CancelReason)')"
+is "watch -w fields" "$(first_event at_member fields)" "$(first_event rs fields)"
+is "move-leader" "$(at_member move-leader a1)" "$(rs move-leader a1)"
+ok "formats for programs"
+
 # The command fails at the deletion, which stops the watch. etcdctl passes the revision of a whole batch.
 same put w $'"é"\t\x01' && same put w $'\xff' && same del w
 report='env | grep -E "^ETCD_WATCH_(KEY|VALUE|EVENT)" | sort; [ "$ETCD_WATCH_EVENT_TYPE" = \"PUT\" ]'

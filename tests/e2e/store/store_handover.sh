@@ -16,7 +16,7 @@ for i in 1 2 3; do
 done
 export RSCTL_ENDPOINTS=127.0.0.1:24411,127.0.0.1:24412,127.0.0.1:24413
 for i in 1 2 3; do until_true 20 "member $i" ready "$i"; done
-leader() { rsctl endpoint status | awk -F', ' '$5 == "true" { print $1 }' | grep -oE '[123]$'; }
+leader() { rsctl endpoint status | awk -F', ' '$9 == "true" { print $1 }' | grep -oE '[123]$'; }
 writes_under() { rsctl put key value && [[ $(leader) == ["$1"] ]]; } # the members that may lead
 
 step "the leader's disk is full"

@@ -7,7 +7,7 @@ keelson up --masters 3 --nodes 0 --store-arguments "--quota-bytes 3m" \
     --apiserver-arguments "--store-compaction-interval 3s" >/dev/null || fail "keelson up"
 . "$CLUSTER_DIR/rsctl.env"
 members=$(rsctl --command-timeout 60s endpoint status) || fail "endpoint status"
-mapfile -t followers < <(awk -F', ' '$5 == "false" { print NR }' <<<"$members")
+mapfile -t followers < <(awk -F', ' '$9 == "false" { print NR }' <<<"$members")
 hashes_are_equal() { rsctl endpoint hashkv | cut -d, -f2- | uniq -c | grep '^ *3 '; }
 create() { kubectl create configmap "c$RANDOM" "$@"; }
 

@@ -38,7 +38,7 @@ done
 export RSCTL_ENDPOINTS=$all
 for i in 1 2 3; do await "member $i is ready" curl -fs http://127.0.0.1:2433$i/readyz; done
 
-number() { rs endpoint status | awk -F', ' '$5 == "true" { print $1 }' | grep -oE '[123]$'; } # of the leading member
+number() { rs endpoint status | awk -F', ' '$9 == "true" { print $1 }' | grep -oE '[123]$'; } # of the leading member
 low() { curl -fs "http://127.0.0.1:2433$1/metrics" | grep -x "raftstore_disk_low $2"; } # member, 0 or 1
 ballast() { # all but 8 MiB
     fallocate -l $(($(df --output=avail -B1 "$dir/$1" | tail -1) - 8388608)) "$dir/$1/ballast" || fail "cannot fill disk $1"

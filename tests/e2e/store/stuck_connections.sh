@@ -27,7 +27,7 @@ done
 ! grep 'bulk=1 why=".*timed out' "$dir"/m?.log || fail "a write waited for the kernel to give up its connection"
 ok "writes leave the old connections"
 
-leads() { [ "$(rs --endpoints "127.0.0.1:$((port + 10 + $1))" endpoint status | cut -d, -f5)" = " true" ]; }
+leads() { [ "$(rs --endpoints "127.0.0.1:$((port + 10 + $1))" endpoint status | cut -d, -f9)" = " true" ]; }
 find_leader() {
     for leader in 1 2 3; do leads $leader && return; done
 }
@@ -49,7 +49,7 @@ await_closings() { # how many more, of each other member's connection
         [ $i = "$leader" ] || until_true 60 "member $i reconnects" has_closed $i "${wanted[i]}"
     done
 }
-term() { rs --endpoints "127.0.0.1:$((port + 10 + leader))" endpoint status | cut -d, -f7; }
+term() { rs --endpoints "127.0.0.1:$((port + 10 + leader))" endpoint status | cut -d, -f11; }
 
 other=127.0.0.1:$((port + 11 + leader % 3))
 await_closings 1

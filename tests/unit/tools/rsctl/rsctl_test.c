@@ -324,17 +324,14 @@ static void a_key_in_every_form(void **state)
                         "+----------------------+---------+----------+---------+-------+-------+\n");
 }
 
-static void bytes_are_quoted(void **state)
+/* The values are those of etcdctl's library. */
+static void sizes_are_rounded_as_by_etcdctl(void **state UNUSED)
 {
-    (void)state;
-    struct buf b = {0};
-    print_quoted(&b, SLICE("a\"\\\n\t\x80"));
-    assert_text(&b, "\"a\\\"\\\\\\n\\x09\\x80\"");
-    static const char *const cases[][2] = {{"", ""}, {"f", "Zg=="}, {"fo", "Zm8="}, {"foo", "Zm9v"}, {"foob", "Zm9vYg=="}}; /* RFC 4648 section 10 */
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        print_base64(&b, slice_str(cases[i][0]));
-        assert_text(&b, cases[i][1]);
-    }
+    SCOPED(arena_clear) struct arena a = {0};
+    assert_string_equal(print_size(&a, 999), "999 B");
+    assert_string_equal(print_size(&a, 6449), "6.4 kB");
+    assert_string_equal(print_size(&a, 9960), "10 kB");
+    assert_string_equal(print_size(&a, 82854982), "83 MB");
 }
 
 static void a_load_is_judged(void **state)
@@ -444,7 +441,7 @@ int main(void)
         cmocka_unit_test(what_a_lock_runs_is_left_as_it_is), cmocka_unit_test(numbers_and_leases), cmocka_unit_test(keys_and_their_ends),
         cmocka_unit_test(orders_and_consistency), cmocka_unit_test(kinds_are_those_of_the_apiserver), cmocka_unit_test(a_kind_has_several_names),
         cmocka_unit_test(a_kind_and_a_name_are_a_key), cmocka_unit_test(keys_read_as_names), cmocka_unit_test(a_key_in_every_form),
-        cmocka_unit_test(bytes_are_quoted), cmocka_unit_test(a_load_is_judged), cmocka_unit_test(top_sums_up),
+        cmocka_unit_test(sizes_are_rounded_as_by_etcdctl), cmocka_unit_test(a_load_is_judged), cmocka_unit_test(top_sums_up),
         cmocka_unit_test(top_fits_its_screen), cmocka_unit_test(changes_are_told_field_by_field),
     };
     return RUN_TESTS(tests);
