@@ -144,15 +144,22 @@ static void definition_renew(struct json_doc *d, struct json *definition)
 
 /* --- values --- */
 
-/* Kubernetes stores a kind in its beta version for one more release. These have the same fields as v1. */
+/* Kubernetes stores a kind in its beta version for one more release. These have the fields and numbers of v1, apart from
+ * two deprecated ones of a PodCertificateRequest, which Kubernetes' v1 drops too. */
 static struct slice served_version(struct slice api_version, struct slice kind)
 {
     static const struct {
         const char *kind, *stored, *served; /* kind NULL: all of that version */
-    } same[] = {{NULL, "resource.k8s.io/v1beta2", "resource.k8s.io/v1"},
-                {"IPAddress", "networking.k8s.io/v1beta1", "networking.k8s.io/v1"},
-                {"ServiceCIDR", "networking.k8s.io/v1beta1", "networking.k8s.io/v1"},
-                {"VolumeAttributesClass", "storage.k8s.io/v1beta1", "storage.k8s.io/v1"}};
+    } same[] = {
+        {NULL, "resource.k8s.io/v1beta2", "resource.k8s.io/v1"},
+        {NULL, "storagemigration.k8s.io/v1beta1", "storagemigration.k8s.io/v1"},
+        {"ClusterTrustBundle", "certificates.k8s.io/v1beta1", "certificates.k8s.io/v1"},
+        {"PodCertificateRequest", "certificates.k8s.io/v1beta1", "certificates.k8s.io/v1"},
+        {"MutatingAdmissionPolicy", "admissionregistration.k8s.io/v1beta1", "admissionregistration.k8s.io/v1"},
+        {"MutatingAdmissionPolicyBinding", "admissionregistration.k8s.io/v1beta1", "admissionregistration.k8s.io/v1"},
+        {"IPAddress", "networking.k8s.io/v1beta1", "networking.k8s.io/v1"},
+        {"ServiceCIDR", "networking.k8s.io/v1beta1", "networking.k8s.io/v1"},
+        {"VolumeAttributesClass", "storage.k8s.io/v1beta1", "storage.k8s.io/v1"}};
     for (size_t i = 0; i < ARRAY_LEN(same); i++)
         if (slice_is(api_version, same[i].stored) && (same[i].kind == NULL || slice_is(kind, same[i].kind)))
             return slice_str(same[i].served);
@@ -178,8 +185,7 @@ static int from_protobuf(struct json_doc *d, struct slice key, struct slice valu
     return store(d, k, tree, out, reterr);
 }
 
-/* JSON values are CRDs and APIServices, which are built-in kinds here, or custom resources, which their schema
- * decodes later. */
+/* JSON values are built-in kinds, such as CRDs, or custom resources, which their schema decodes later. */
 static int from_json(struct json_doc *d, struct slice value, struct buf *out, struct err *reterr)
 {
     struct json *tree;
@@ -188,9 +194,13 @@ static int from_json(struct json_doc *d, struct slice value, struct buf *out, st
         return code;
     if (slice_is(json_string_at(tree, "apiVersion"), "apiextensions.k8s.io/v1beta1"))
         definition_renew(d, tree);
-    const struct kind *k = find_kind(json_string_at(tree, "apiVersion"), json_string_at(tree, "kind"));
-    if (k != NULL && !k->never_stored)
+    const struct slice kind = json_string_at(tree, "kind"),
+                       api_version = served_version(json_string_at(tree, "apiVersion"), kind);
+    const struct kind *k = find_kind(api_version, kind);
+    if (k != NULL && !k->never_stored) {
+        json_set_string(d, tree, "apiVersion", api_version);
         return store(d, k, tree, out, reterr);
+    }
     json_print(tree, out);
     return KUBERNETES_CHANGED;
 }

@@ -4,6 +4,7 @@
 
 #include "apiserver/kinds/kubernetes_storage.h"
 #include "common/encoding/wire/protobuf_flat.h"
+#include "common/mem.h"
 
 /* "k8s", zero, then message Unknown. */
 static void envelope(struct buf *out, const char *api_version, const char *kind, struct slice message)
@@ -45,6 +46,30 @@ static void protobuf_becomes_json(void **state UNUSED)
             "{\"kind\":\"DeviceClass\",\"apiVersion\":\"resource.k8s.io/v1\",\"metadata\":{\"name\":\"n\","
             "\"uid\":\"u\"},\"spec\":{}}");
     buf_release(&value);
+}
+
+static void beta_versions_become_v1(void **state UNUSED)
+{
+    static const char *const kinds[][3] = {
+        {"ClusterTrustBundle", "certificates.k8s.io", "v1beta1"},
+        {"PodCertificateRequest", "certificates.k8s.io", "v1beta1"},
+        {"StorageVersionMigration", "storagemigration.k8s.io", "v1beta1"},
+        {"DeviceTaintRule", "resource.k8s.io", "v1beta2"},
+        {"MutatingAdmissionPolicy", "admissionregistration.k8s.io", "v1beta1"},
+        {"MutatingAdmissionPolicyBinding", "admissionregistration.k8s.io", "v1beta1"}};
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+        SCOPED(buf_release) struct buf protobuf = {0}, one = {0}, other = {0};
+        SCOPED_TEXT char *stored = mem_printf("%s/%s", kinds[i][1], kinds[i][2]);
+        SCOPED_TEXT char *served = mem_printf("\"apiVersion\":\"%s/v1\"", kinds[i][1]);
+        SCOPED_TEXT char *json = mem_printf("{\"kind\":\"%s\",\"apiVersion\":\"%s\"}", kinds[i][0], stored);
+        envelope(&protobuf, stored, kinds[i][0], SLICE(METADATA));
+
+        assert_int_equal(kubernetes_stored(SLICE("/registry/k/n"), buf_slice(&protobuf), &one, NULL),
+                         KUBERNETES_CHANGED);
+        assert_int_equal(kubernetes_stored(SLICE("/registry/k/n"), slice_str(json), &other, NULL), KUBERNETES_CHANGED);
+        assert_non_null(strstr(one.data, served));
+        assert_non_null(strstr(other.data, served));
+    }
 }
 
 /* The protobuf of a kind that is not served is not looked into. */
@@ -127,8 +152,10 @@ static void unknown_fields_are_reported_if_set(void **state UNUSED)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(protobuf_becomes_json),
+                                       cmocka_unit_test(beta_versions_become_v1),
                                        cmocka_unit_test(a_revision_keeps_the_escapes_of_go),
                                        cmocka_unit_test(unknown_fields_are_reported_if_set),
-                                       cmocka_unit_test(what_is_not_taken_is_told), cmocka_unit_test(custom_kinds)};
+                                       cmocka_unit_test(what_is_not_taken_is_told),
+                                       cmocka_unit_test(custom_kinds)};
     return RUN_TESTS(tests);
 }
