@@ -6,6 +6,7 @@
 #include "apiserver/cache/stored_scan.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
+#include "apiserver/kinds/stored_text.h"
 #include "common/env/clock.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
@@ -267,7 +268,7 @@ static bool is_identified(const struct scan *s, const struct kind *k, struct sli
 
 bool stored_is_normal(const struct kind *k, struct slice key, struct slice value)
 {
-    if (value.size == 0)
+    if (value.size == 0 || stored_text_lacks_escapes(k, value))
         return false;
     k = kinds_stored(k);
     struct scan s = {.root = k->versions == NULL ? k->type : NULL,

@@ -1,6 +1,6 @@
 /* Migrates stored data; see migration.h. A pass runs after the bootstrap, and then every minute:
  *
- *   bindings ──the record is current──▶ rest
+ *   objects ───the record is current──▶ rest
  *      └──▶ scan the keys ◀──▶ read an object ──plaintext──▶ rewrite it
  *                └──the last key──▶ settle ──▶ mark the record ──▶ rest
  *
@@ -11,6 +11,7 @@
 #include "apiserver/cache/stored.h"
 #include "apiserver/cluster/migration.h"
 #include "apiserver/encryption/vault.h"
+#include "apiserver/kinds/apps/apps.h"
 #include "apiserver/kinds/internal_keys.h"
 #include "apiserver/kinds/stored_text.h"
 #include "apiserver/request/request.h"
@@ -128,6 +129,31 @@ static void migrate_bindings(struct apiserver *a, const struct kind *k, struct s
 
     for (size_t i = 0; i < page.count; i++)
         migrate_binding(a, k, page.objects[i]);
+    cache_page_release(&page);
+}
+
+/* --- ControllerRevisions --- */
+
+/* Release 1.0 stored them without Go's escapes. The cache adds those, but a kube-apiserver reads an export as it is. */
+static void migrate_revisions(struct apiserver *a)
+{
+    const struct kind *k = &kind_controllerrevision;
+    struct cache_page page;
+    if (!watch_cache_select(api_cache_of(a, k), &(struct selection){0}, SLICE(""), 0, &page))
+        return; /* the next pass sees them */
+
+    for (size_t i = 0; i < page.count; i++) {
+        const struct cached *o = page.objects[i];
+        SCOPED(buf_release) struct buf key = {0}, value = {0};
+        if (o->verbatim)
+            continue;
+
+        store_key(k, o->namespace, o->name, &key);
+        struct bytes *json = cached_json(o);
+        if (stored_normalize(k, stored_short_key(k, buf_slice(&key)), bytes_slice(json), &value, NULL) == 0)
+            change(a, buf_slice(&key), o->revision, put_of(buf_slice(&key), buf_slice(&value), 0), warn_of_failure);
+        bytes_unref(json);
+    }
     cache_page_release(&page);
 }
 
@@ -270,6 +296,7 @@ static void pass(struct timer *t)
     struct migration *m = container_of(t, struct migration, pass);
     migrate_bindings(m->api, &kind_clusterrolebinding, SLICE(""));
     migrate_bindings(m->api, &kind_rolebinding, SLICE("kube-system"));
+    migrate_revisions(m->api);
     if (!m->is_busy) {
         m->is_busy = true;
         step(&m->step);

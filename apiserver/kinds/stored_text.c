@@ -4,11 +4,20 @@
 
 #include <ctype.h>
 
+static const char *const escapes[][2] = {
+    {"&", "\\u0026"}, {"<", "\\u003c"}, {">", "\\u003e"}, {"\u2028", "\\u2028"}, {"\u2029", "\\u2029"}};
+
+bool stored_text_lacks_escapes(const struct kind *k, struct slice json)
+{
+    for (size_t i = 0; k->has_go_escapes && i < ARRAY_LEN(escapes); i++)
+        if (memmem(json.data, json.size, escapes[i][0], strlen(escapes[i][0])) != NULL)
+            return true;
+    return false;
+}
+
 /* Appends the first character or escape of a JSON text as Go writes it, and returns how many bytes it had. */
 static size_t append_as_go(struct slice text, struct buf *out)
 {
-    static const char *const escapes[][2] = {
-        {"&", "\\u0026"}, {"<", "\\u003c"}, {">", "\\u003e"}, {"\u2028", "\\u2028"}, {"\u2029", "\\u2029"}};
     for (size_t i = 0; i < ARRAY_LEN(escapes); i++) {
         if (text.data[0] == escapes[i][0][0] && slice_has_prefix(text, slice_str(escapes[i][0]))) {
             buf_append_str(out, escapes[i][1]);

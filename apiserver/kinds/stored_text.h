@@ -6,5 +6,6 @@
 #include "common/base.h"
 
 void stored_text_print(const struct kind *k, const struct json *canonical, struct buf *out);
+bool stored_text_lacks_escapes(const struct kind *k, struct slice json); /* that stored_text_print would add */
 
 #endif

@@ -170,15 +170,17 @@ static void on_record(struct store_call *call, int status, const struct err *why
     buf_append_slice(call->data, call->range.kvs[0].value);
 }
 
-static void assert_record(struct fixture *f, const char *wanted)
+static void assert_stored(struct fixture *f, const char *key, const char *wanted)
 {
     SCOPED(buf_release) struct buf value = {0};
     SCOPED_TEXT char *json = quoted(wanted);
     struct store_call call = {.done = on_record, .data = &value};
-    store_range((struct store_client *)&f->d, &call, &(struct kv_range){.span.key = SLICE("/registry/release")}, 0);
+    store_range((struct store_client *)&f->d, &call, &(struct kv_range){.span.key = slice_str(key)}, 0);
     direct_run_ms(&f->d, 10);
     assert_string_equal(value.data, json);
 }
+
+static void assert_record(struct fixture *f, const char *wanted) { assert_stored(f, "/registry/release", wanted); }
 
 /* 1.2.0 enforces the rules if "created" is set, and refuses plaintext if "strictData" is. */
 static void test_older_records_are_strict(void **state)
@@ -249,6 +251,25 @@ static void test_older_bindings(void **state)
            MAY_LIST("system:node:n", "system:nodes", "secrets", "false"));
     direct_run_ms(&f->d, 61000);
     assert_older_bindings_are_gone(f);
+}
+
+#define REVISION(name, text)                                                                                           \
+    "{'kind':'ControllerRevision','apiVersion':'apps/v1','metadata':{'name':'" name "','namespace':'default',"         \
+    "'uid':'u'},'data':{'a':'" text "'},'revision':1}"
+#define REVISIONS "/apis/apps/v1/namespaces/default/controllerrevisions"
+
+static void test_older_revisions_get_escapes(void **state)
+{
+    struct fixture *f = *state;
+    put(f, "/registry/namespaces/default", DEFAULT_NAMESPACE);
+    put(f, "/registry/controllerrevisions/default/new", REVISION("new", "\\u0026"));
+    put(f, "/registry/controllerrevisions/default/old", REVISION("old", "&<>"));
+    start(f);
+    EXPECT(f, {"GET " REVISIONS "/old", "", 200, "'a':'\\u0026\\u003c\\u003e'"});
+
+    direct_run_ms(&f->d, 61000);
+    assert_stored(f, "/registry/controllerrevisions/default/old", REVISION("old", "\\u0026\\u003c\\u003e"));
+    EXPECT(f, {"GET " REVISIONS "/new", "", 200, "'resourceVersion':'3'"});
 }
 
 #define ROLES "/apis/rbac.authorization.k8s.io/v1/clusterroles"
@@ -348,6 +369,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_values_of_1_37_wait_for_all_masters, setup_store, teardown),
         cmocka_unit_test_setup_teardown(test_older_records_are_strict, setup_store, teardown),
         cmocka_unit_test_setup_teardown(test_older_bindings, setup_store, teardown),
+        cmocka_unit_test_setup_teardown(test_older_revisions_get_escapes, setup_store, teardown),
         cmocka_unit_test_setup_teardown(test_new_cluster, setup_store, teardown),
         cmocka_unit_test_setup_teardown(test_start_without_default_objects, setup_store, teardown),
         cmocka_unit_test_setup_teardown(test_unknown_release_is_not_reported, setup_store, teardown),
