@@ -200,6 +200,8 @@ bool kms_ready(struct kms *k, struct slice sealed)
     return s == NULL || s->secret.size > 0 || s->is_late || k->is_silent;
 }
 
+bool kms_is_unwrapping(const struct kms *k) { return k->decrypts > 0; }
+
 int kms_open(struct kms *k, struct slice key, struct slice sealed, struct buf *out, bool *ret_outdated)
 {
     struct envelope e;

@@ -33,6 +33,7 @@ void kms_seal(const struct kms *k, const uint8_t fresh[ENVELOPE_RANDOM_SIZE], st
 
 /* `sealed` is a stored value without its prefix. False: its seed is being unwrapped, and waiting is worthwhile. */
 bool kms_ready(struct kms *k, struct slice sealed);
+bool kms_is_unwrapping(const struct kms *k); /* `changed` follows the call that is in flight */
 /* ERR_CORRUPT, or ERR_UNAVAILABLE while the seed is unknown. Sets *ret_outdated if the plugin has a newer key. */
 int kms_open(struct kms *k, struct slice key, struct slice sealed, struct buf *out, bool *ret_outdated);
 

@@ -96,7 +96,7 @@ expect "no keys" 'give .* --encryption-config' "$report"
 rehearse 3 safe.db --encryption-config "$work/wrong.yaml"
 expect "other keys" 'lacks the right aescbc key "first"' "$report"
 rehearse 3 safe.db --encryption-config "$work/kms.yaml"
-expect "KMS" 'the provider kms' "$report"
+expect "KMS" 'the KMS plugin at .* is not healthy' "$report"
 rehearse 1 cut.db "${keys[@]}"
 rehearse 1 state.db
 expect "SQLite" 'restart k3s with --cluster-init' "$report"

@@ -16,12 +16,6 @@
 #define EXAMPLES_MAX 10
 #define NAME_BYTES_MAX ((size_t)60)
 
-static struct kms *note_plugin(void *conversion, UNUSED const struct kms_settings *settings)
-{
-    ((struct conversion *)conversion)->has_kms = true;
-    return NULL;
-}
-
 int conversion_load_keys(struct conversion *c, const char *configuration_file, struct err *reterr)
 {
     SCOPED(buf_release) struct buf text = {0};
@@ -29,7 +23,7 @@ int conversion_load_keys(struct conversion *c, const char *configuration_file, s
     if (rv == 0)
         rv = providers_parse(buf_slice(&text), &c->providers, reterr);
     if (rv == 0)
-        providers_bind(c->providers, note_plugin, c);
+        plugins_bind(&c->plugins, c->providers);
 
     return rv == 0 ? 0 : err_wrap(reterr, rv, "--encryption-config");
 }
@@ -37,6 +31,7 @@ int conversion_load_keys(struct conversion *c, const char *configuration_file, s
 void conversion_release(struct conversion *c)
 {
     providers_free(c->providers);
+    plugins_release(&c->plugins);
     buf_release(&c->plain);
     buf_release(&c->value);
     buf_release(&c->lost);
@@ -59,19 +54,27 @@ static int decrypt(struct conversion *c, const struct kv *kv, struct err *reterr
     struct slice rest = slice_from(kv->value, strlen(ENCRYPTED));
     rest.size = MIN(rest.size, NAME_BYTES_MAX);
     const struct slice provider = slice_cut(&rest, ':');
-    (void)slice_cut(&rest, ':'); /* the version */
-    const struct slice name = slice_cut(&rest, ':');
+    const struct slice version = slice_cut(&rest, ':'), name = slice_cut(&rest, ':');
 
-    if (slice_is(provider, "kms"))
-        return err_set(reterr, ERR_FORMAT, "it is encrypted by a KMS plugin: rewrite it with another provider first");
+    if (slice_is(provider, "kms") && slice_is(version, "v1"))
+        return err_set(reterr, ERR_FORMAT,
+                       "it is encrypted by a plugin of KMS v1: rewrite it with one of KMS v2 first");
     if (c->providers == NULL)
         return err_set(reterr, ERR_FORMAT, "it is encrypted: give the source's file with --encryption-config");
 
     bool outdated = false;
     buf_reset(&c->plain);
+    (void)providers_ready(c->providers, kv->key, kv->value); /* it asks a plugin for the value's seed */
+    plugins_await_seeds(&c->plugins);
     if (providers_open(c->providers, kv->key, kv->value, &c->plain, &outdated) == OPENED &&
         is_object(buf_slice(&c->plain)))
         return 0;
+
+    if (slice_is(provider, "kms"))
+        return err_set(reterr, ERR_FORMAT,
+                       "it cannot be decrypted: --encryption-config must name the KMS provider \"%.*s\", and its "
+                       "plugin must run here",
+                       SLICE_ARGS(name));
     return err_set(reterr, ERR_FORMAT, "it cannot be decrypted: --encryption-config lacks the right %.*s key \"%.*s\"",
                    SLICE_ARGS(provider), SLICE_ARGS(name));
 }
@@ -177,14 +180,17 @@ static struct json *by_reason(const struct map *objects, struct json_doc *d)
     return reasons;
 }
 
-struct json *conversion_survey(const struct conversion *c, struct json_doc *d)
+struct json *conversion_survey(struct conversion *c, struct json_doc *d)
 {
     struct json *survey = origin_describe(&c->clues, d);
     json_set(d, survey, "refused", by_reason(&c->refused, d));
     json_set(d, survey, "dropped", by_reason(&c->dropped, d));
-    if (c->has_kms) /* an isolated copy would wait for the plugin */
-        json_set(d, json_get(survey, "refused"),
-                 "the provider kms: remove it from the encryption configuration for the move", json_new_object(d));
+
+    const char *socket = plugins_find_failing(&c->plugins); /* an API server would wait for it */
+    if (socket != NULL) {
+        SCOPED_TEXT char *reason = mem_printf("the KMS plugin at %s is not healthy: run it on this machine", socket);
+        json_set(d, json_get(survey, "refused"), reason, json_new_object(d));
+    }
     return survey;
 }
 

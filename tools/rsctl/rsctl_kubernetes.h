@@ -9,13 +9,14 @@
 #include "common/encoding/json.h"
 #include "common/map.h"
 #include "raftstore/log/state_import.h"
+#include "tools/rsctl/rsctl_kms.h"
 
 struct conversion {
     struct providers *providers; /* NULL: there is no encryption configuration */
+    struct plugins plugins;
     struct buf plain, value, lost;
     struct map refused, dropped; /* by the key of a live object: the reasons, one on each line */
     struct map clues;            /* by key: the JSON of the objects that describe the cluster */
-    bool has_kms;                /* the configuration names a KMS plugin */
     bool has_gaps;               /* a version was refused, so the history is incomplete */
 };
 
@@ -29,7 +30,7 @@ int conversion_check(const struct conversion *c, struct err *reterr); /* ERR_FOR
 int conversion_finish(const struct conversion *c, struct state_import *t, struct err *reterr);
 
 /* What origin_describe returns, with "refused" and "dropped". Those map each reason to "count" and "examples". */
-struct json *conversion_survey(const struct conversion *c, struct json_doc *d);
+struct json *conversion_survey(struct conversion *c, struct json_doc *d);
 void conversion_warn(const struct conversion *c); /* prints what was dropped */
 
 /* --- rsctl_origin.c, which is pure --- */

@@ -289,7 +289,7 @@ static int run_verify(struct rsctl *r)
 
 /* --- survey --- */
 
-static int print_survey(struct rsctl *r, const struct conversion *c, struct state_import *t)
+static int print_survey(struct rsctl *r, struct conversion *c, struct state_import *t)
 {
     struct raftstore_backup b;
     struct err err;

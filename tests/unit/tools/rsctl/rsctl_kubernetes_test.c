@@ -2,6 +2,7 @@
 #include "tests/test.h"
 
 /* rsctl is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
+#include "tools/rsctl/rsctl_kms.c"
 #include "tools/rsctl/rsctl_kubernetes.c"
 #include "tools/rsctl/rsctl_origin.c"
 /* NOLINTEND(bugprone-suspicious-include) */
