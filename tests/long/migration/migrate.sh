@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # keelson migrate takes over a real kubeadm cluster and gives it back, under checked writes. Needs root, a Debian mirror
 # and the programs of `tools/deps.sh long`. Each stage begins and ends with kubeadm's control plane.
-#   tests/long/migration/migrate.sh [refusals] [trip] [kills] [failures] [confirm] [power]
+#   tests/long/migration/migrate.sh [refusals] [trip] [kills] [failures] [confirm] [power] [departed]
 #   MASTERS=3   OBJECTS=0 further ConfigMaps   OUTAGE_SECONDS: a limit for the stage trip, on an idle machine
 # release build: it installs the package
 [ $# -gt 0 ] || set -- refusals trip
@@ -227,7 +227,7 @@ stage_confirm() {
     migrate 0 confirm --yes
     on_all until_output 60 "the master has followed" '"emulationMinor": ?"37"' serves
     until_output 60 "it serves the newer kinds" mutatingadmissionpolicies kubectl api-resources
-    check_keelson 36
+    check_keelson 37
 
     start_writers
     migrate 3 back --yes
@@ -265,6 +265,26 @@ stage_power() {
     stop_writers
     on_all check_master "^$kubernetes"
 }
+
+# The cluster then lacks a master, so no stage can follow.
+stage_departed() {
+    step "the master on which the move began is lost"
+    at "$masters" allow_leading
+    at "$masters" migrate 0 from-kubeadm --yes
+    cut_power_of "$masters"
+    migrate 1 back --yes
+    expect "the remedy" "run keelson master remove host-$masters" "$out"
+
+    must keelson master remove "host-$masters"
+    hosts=("${hosts[@]:0:masters-1}") masters=$((masters - 1))
+    start_writers
+    migrate 0 back --yes
+    expect "the plan" "host-$((masters + 1)) has left the cluster" "$out"
+    stop_writers
+    on_all check_master "^$kubernetes"
+}
+
+allow_leading() { cp "$work"/root-1/root/.ssh/{id_ed25519,known_hosts} "$root/root/.ssh" || fail "copy the ssh key"; }
 
 step "a kubeadm cluster with $masters masters"
 new_kubeadm_cluster

@@ -135,6 +135,8 @@ static int plan_return(struct migration *m, struct err *reterr)
 {
     struct json *responses[MOVE_MASTERS_MAX];
     int rv = migration_reach(m, reterr);
+    if (rv == ERR_CONNECT)
+        rv = err_wrap(reterr, rv, "to go back without a lost master, run keelson master remove first");
     if (rv == 0)
         rv = migration_survey(m, "survey-back", "", responses, reterr);
     if (rv == 0)
@@ -171,7 +173,7 @@ static int print_result(struct move_host *h, struct err *reterr)
 
 int migrate_back(struct migration *m, struct err *reterr)
 {
-    int rv = migration_open(m, reterr);
+    int rv = migration_open(m, PHASE_KUBEADM, reterr);
     if (rv != 0)
         return rv;
 
@@ -189,6 +191,8 @@ int migrate_back(struct migration *m, struct err *reterr)
         return rv;
 
     rv = ask_to_continue(m->yes, reterr);
+    if (rv == 0)
+        rv = migration_regroup(m, reterr);
     if (rv == 0)
         rv = migration_lead(m, PHASE_KUBEADM, reterr);
     return rv == 0 ? print_result(&m->self, reterr) : rv;

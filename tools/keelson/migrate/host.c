@@ -78,6 +78,8 @@ static int serve(struct move_host *h, const char *verb, const char *argument, st
         return survey_for_keelson(h, argument, out, reterr);
     if (strcmp(verb, "survey-back") == 0)
         return survey_for_kubeadm(h, out, reterr);
+    if (strcmp(verb, "regroup") == 0)
+        return move_regroup_durably(h, argument, reterr);
     if (strcmp(verb, "record") != 0)
         return err_set(reterr, ERR_BAD_REQUEST, "unknown request %s: only keelson migrate itself sends these", verb);
 

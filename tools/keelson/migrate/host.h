@@ -62,6 +62,12 @@ const char *move_program(struct move_host *h, const char *name); /* the path of 
 /* Polls until the response is 200. It closes `a`. */
 int move_await(struct api *a, const char *path, unsigned timeout_ms, struct err *reterr);
 
+/* --- regroup.c: `names` is an array of the masters that are left, with the one that leads the move first --- */
+
+/* Changes the plan and the record in memory. False: they are as before. */
+bool move_regroup(struct move_host *h, const struct json *names);
+int move_regroup_durably(struct move_host *h, const char *names, struct err *reterr);
+
 /* --- kubeadm_pods.c --- */
 
 int kubeadm_read(struct move_host *h, const char *directory, struct err *reterr); /* sets `pods` */

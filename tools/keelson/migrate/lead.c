@@ -10,14 +10,51 @@
 #include "common/process/version.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/store/members.h"
 
 #define ALL_MASTERS (~0u)
 
-static int read_hosts(struct migration *m, struct err *reterr)
+static bool member_is_listed(const struct members_state *all, struct slice name)
+{
+    for (size_t i = 0; i < all->count; i++)
+        if (slice_is(name, all->list[i].name))
+            return true;
+    return false;
+}
+
+/* Changes only the memory. Without a quorum nothing is known to have left, and the way back is refused later. */
+static void forget_departed(struct migration *m)
+{
+    struct move_host *h = &m->self;
+    struct members_state all;
+    struct cluster cluster = {0};
+    if (cluster_load(KEELSON_STATE_DIR, &cluster, NULL) != 0 ||
+        members_fetch_confirmed(&cluster, &all, &(struct err){0}) != 0)
+        return;
+
+    const struct slice self = json_string_at(h->plan, "self");
+    const char *first = member_is_listed(&all, slice_str(h->record.first)) ? h->record.first : self.data;
+    m->left = json_new_array(h->doc);
+    json_append(m->left, json_new_str(h->doc, first));
+    for (struct json_iterator i = json_iterate(json_get(h->plan, "masters")); json_next(&i);) {
+        const struct slice name = json_string_at(i.value, "name");
+        if (!member_is_listed(&all, name))
+            (void)printf("%s has left the cluster, and gets no control plane.\n", name.data);
+        else if (!slice_is(name, first))
+            json_append(m->left, json_new_string(h->doc, name));
+    }
+    (void)move_regroup(h, m->left); /* another master may have missed an earlier change */
+}
+
+static int read_hosts(struct migration *m, enum move_phase goal, struct err *reterr)
 {
     int rv = move_plan_read(&m->self, reterr);
+    if (rv == 0 && goal == PHASE_KUBEADM && move_record_is_settled(&m->self.record))
+        forget_departed(m);
     if (rv == ERR_NOT_FOUND || (rv == 0 && !move_is_first(&m->self)))
-        return err_set(reterr, ERR_CONFLICT, "run this on %s, where the move began", m->self.record.first);
+        return err_set(reterr, ERR_CONFLICT,
+                       "run this on %s, which leads the move. If it is lost, run keelson master remove %s first",
+                       m->self.record.first, m->self.record.first);
 
     for (struct json_iterator i = json_iterate(json_get(m->self.plan, "masters")); rv == 0 && json_next(&i);)
         rv = inventory_host_of(json_string_at(i.value, "name"), json_string_at(i.value, "address"),
@@ -26,7 +63,7 @@ static int read_hosts(struct migration *m, struct err *reterr)
     return rv;
 }
 
-int migration_open(struct migration *m, struct err *reterr)
+int migration_open(struct migration *m, enum move_phase goal, struct err *reterr)
 {
     struct move_record *own = &m->self.record;
     const int rv = cluster_lock(MOVE_DIRECTORY, reterr);
@@ -37,7 +74,7 @@ int migration_open(struct migration *m, struct err *reterr)
 
     if (move_record_is_free(own) && path_is_absent(MOVE_PLAN)) /* another master has led the last move */
         *own = (struct move_record){.turn = own->turn};
-    return own->phase == PHASE_KUBEADM ? 0 : read_hosts(m, reterr);
+    return own->phase == PHASE_KUBEADM ? 0 : read_hosts(m, goal, reterr);
 }
 
 /* --- requests --- */
@@ -172,6 +209,20 @@ int migration_survey(struct migration *m, const char *verb, const char *argument
     for (size_t i = 0; i < m->count; i++)
         obstacles += ret[i] == NULL;
     return obstacles == 0 ? 0 : err_set(reterr, MIGRATE_REFUSED, "nothing was changed");
+}
+
+int migration_regroup(struct migration *m, struct err *reterr)
+{
+    struct json *responses[MOVE_MASTERS_MAX];
+    if (m->left == NULL)
+        return 0;
+
+    ask(m, (struct request){"regroup", move_json_text(&m->self, m->left), .masters = ALL_MASTERS}, responses);
+    for (size_t i = 0; i < m->count; i++)
+        if (responses[i] == NULL)
+            return err_set(reterr, ERR_UNAVAILABLE,
+                           "keelson still runs the cluster: remove the cause, and run this again");
+    return 0;
 }
 
 /* --- steps --- */

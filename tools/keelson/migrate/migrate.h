@@ -15,6 +15,7 @@ struct migration {
     struct inventory_host hosts[MOVE_MASTERS_MAX]; /* this one comes first */
     struct move_view views[MOVE_MASTERS_MAX];
     size_t count;
+    struct json *left; /* the names of `hosts`, if the store has confirmed them; otherwise NULL */
 };
 
 int migrate_take_over(struct migration *m, struct err *reterr);
@@ -23,9 +24,11 @@ int migrate_back(struct migration *m, struct err *reterr);
 
 /* --- lead.c --- */
 
-/* Keeps other runs out, and reads the record. Unless the phase is PHASE_KUBEADM, also reads the plan and `hosts`. */
-int migration_open(struct migration *m, struct err *reterr);
-int migration_reach(struct migration *m, struct err *reterr); /* reads all `views` */
+/* Keeps other runs out, and reads the record. Unless the phase is PHASE_KUBEADM, also reads the plan and `hosts`.
+ * With the `goal` PHASE_KUBEADM, those lack the masters that have left the cluster. */
+int migration_open(struct migration *m, enum move_phase goal, struct err *reterr);
+int migration_regroup(struct migration *m, struct err *reterr); /* tells all masters which ones are left */
+int migration_reach(struct migration *m, struct err *reterr);   /* reads all `views` */
 /* Prints the notes and refusals of all masters. `ret` gets their responses. */
 int migration_survey(struct migration *m, const char *verb, const char *argument, struct json **ret,
                      struct err *reterr);

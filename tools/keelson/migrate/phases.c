@@ -74,6 +74,12 @@ bool move_record_is_free(const struct move_record *r)
     return leads_to_kubeadm(r->phase) && r->done == move_phase_length(r->phase);
 }
 
+bool move_record_is_settled(const struct move_record *r)
+{
+    return (r->phase == PHASE_KEELSON || phases[r->phase].after_success == PHASE_KEELSON) &&
+           r->done == move_phase_length(r->phase);
+}
+
 enum move_phase move_phase_towards(enum move_phase current, enum move_phase goal)
 {
     if (goal == PHASE_KEELSON && current == PHASE_KUBEADM)

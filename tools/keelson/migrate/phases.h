@@ -7,7 +7,7 @@
  *
  * The table is that of process/procedure.h, but each master records its place in it. Only the first master, on which
  * the move began, changes the phase: it writes its own record with a higher turn. A master refuses the steps of earlier
- * turns.
+ * turns. While keelson runs, masters can leave the cluster. If the first one has, another takes its place (regroup.c).
  *
  * Invariants:
  * - ENTER and LEAVE start no API server, so they can be abandoned without copying data.
@@ -86,7 +86,8 @@ enum move_phase move_phase_towards(enum move_phase current, enum move_phase goal
 
 unsigned move_phase_length(enum move_phase c);
 enum move_action move_phase_action(const struct move_record *step); /* `done` is from 1 to move_phase_length */
-bool move_record_is_free(const struct move_record *r); /* its master is in no move, and does not run keelson */
+bool move_record_is_free(const struct move_record *r);    /* its master is in no move, and does not run keelson */
+bool move_record_is_settled(const struct move_record *r); /* its master runs keelson, and has no step left */
 
 enum move_admission { STEP_IS_DUE, STEP_IS_DONE, STEP_IS_STALE };
 enum move_admission move_phase_admit(const struct move_record *own, const struct move_record *step);

@@ -384,16 +384,21 @@ int survey_for_keelson(struct move_host *h, const char *endpoint, struct json *o
 
 /* --- the way back --- */
 
+/* After a rotation, kubeadm's control plane needs certificates of the new CA. */
 static int check_ca(struct survey *s, struct err *reterr)
 {
-    struct slice theirs, ours;
-    if (read_file_of(s, "client-ca-file", &theirs, reterr) != 0 ||
+    const char *ca = static_pod_file(s->api, "client-ca-file");
+    const char *key = static_pod_file(&s->h->pods[KUBE_CONTROLLERS], "cluster-signing-key-file");
+    struct slice theirs, ours, serving;
+    if (move_file_read(s->h, ca, &theirs, reterr) != 0 || read_file_of(s, "tls-cert-file", &serving, reterr) != 0 ||
         move_file_read(s->h, KEELSON_STATE_DIR "/pki/ca.crt", &ours, reterr) != 0)
         return reterr->code;
 
-    if (!slice_equal(theirs, ours))
-        return err_set(reterr, ERR_CONFLICT, "the CA was rotated: %s differs from " KEELSON_STATE_DIR "/pki/ca.crt",
-                       static_pod_file(s->api, "client-ca-file"));
+    if (!slice_equal(theirs, ours) || pki_check_authority(ca, key, NULL) != 0 || !pki_is_signed_by(serving, ours))
+        return err_set(reterr, ERR_CONFLICT,
+                       "the CA was rotated: copy ca.crt and ca.key from " KEELSON_STATE_DIR
+                       "/pki to %s and %s, and run kubeadm certs renew all",
+                       ca, key);
     return 0;
 }
 

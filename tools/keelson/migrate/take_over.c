@@ -400,7 +400,7 @@ static int seal_plan(struct migration *m, struct err *reterr)
 
 int migrate_take_over(struct migration *m, struct err *reterr)
 {
-    int rv = migration_open(m, reterr);
+    int rv = migration_open(m, PHASE_KEELSON, reterr);
     const enum move_phase phase = m->self.record.phase;
     if (rv == 0 && phase == PHASE_KUBEADM)
         rv = make_plan(m, reterr);

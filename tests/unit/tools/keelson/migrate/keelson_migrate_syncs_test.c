@@ -28,11 +28,11 @@
 UNLINKED(api_close, api_list_metadata, api_open, api_probe, api_text, ask_to_continue, backup_key_take,
          certificates_issue, config_is_from_kubeadm, kubelets_warn_of_skew, handover_take, handover_take_settings,
          install_await_vote, install_begin, install_clear_rsctl_env, install_publish_permissions, install_start,
-         members_do, members_fetch_confirmed, migration_lead, migration_open, migration_reach, migration_survey,
-         monotonic_ms, move_phase_length, move_phase_towards, move_record_version, plan_api_address, plan_domain,
-         plan_endpoint, plan_kubeconfig, plan_parse, plan_print, plan_ranges, plan_rsctl_env, plan_store_address,
-         move_note_additions, plan_warnings, sleep_ms, source_admit, source_close, source_open, source_restore,
-         unit_end_quickly, unit_start_quickly);
+         members_do, members_fetch_confirmed, migration_lead, migration_open, migration_reach, migration_regroup,
+         migration_survey, monotonic_ms, move_phase_length, move_phase_towards, move_record_version, plan_api_address,
+         plan_domain, plan_endpoint, plan_kubeconfig, plan_parse, plan_print, plan_ranges, plan_rsctl_env,
+         plan_store_address, move_note_additions, plan_warnings, sleep_ms, source_admit, source_close, source_open,
+         source_restore, unit_end_quickly, unit_start_quickly);
 
 #define NEW_ETCD "etcd-keelson-2"
 
