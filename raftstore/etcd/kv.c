@@ -47,7 +47,8 @@ void etcd_kv_range_stream(struct etcd_call *c, struct slice message)
 static bool is_stream(const struct etcd_call *c) { return c->method->message == etcd_kv_range_stream; }
 
 /* One message of RangeStream. Only the last one has a header, `more` and `count`; `h` and `last` are NULL for the others. */
-static void send_chunk(struct etcd_call *c, const struct kv *kvs, size_t n, const struct kv_header *h, const struct kv_range_result *last)
+static void send_chunk(struct etcd_call *c, const struct kv *kvs, size_t n, const struct kv_header *h,
+                       const struct kv_range_result *last)
 {
     size_t mark;
     struct buf *out = grpc_message_begin(&c->grpc, &mark);

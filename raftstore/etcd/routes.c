@@ -306,17 +306,21 @@ static const struct protobuf_field downgrade_info_fields[] = {
     FIELD(1, "enabled", BOOL), FIELD(2, "targetVersion", STRING), {0}};
 static const struct protobuf_message downgrade_info = {"DowngradeInfo", downgrade_info_fields};
 
-static const struct protobuf_field status_response_fields[] = {FIELD(1, "header", MESSAGE, .message = &response_header),
-                                                               FIELD(2, "version", STRING),
-                                                               FIELD(3, "dbSize", INT64),
-                                                               FIELD(4, "leader", UINT64),
-                                                               FIELD(5, "raftIndex", UINT64),
-                                                               FIELD(6, "raftTerm", UINT64),
-                                                               FIELD(7, "raftAppliedIndex", UINT64),
-                                                               FIELD(8, "errors", STRING, .repeated = true),
-                                                               FIELD(9, "dbSizeInUse", INT64),
-                                                               FIELD(10, "isLearner", BOOL), FIELD(11, "storageVersion", STRING), FIELD(12, "dbSizeQuota", INT64), FIELD(13, "downgradeInfo", MESSAGE, .message = &downgrade_info),
-                                                               {0}};
+static const struct protobuf_field status_response_fields[] = {
+    FIELD(1, "header", MESSAGE, .message = &response_header),
+    FIELD(2, "version", STRING),
+    FIELD(3, "dbSize", INT64),
+    FIELD(4, "leader", UINT64),
+    FIELD(5, "raftIndex", UINT64),
+    FIELD(6, "raftTerm", UINT64),
+    FIELD(7, "raftAppliedIndex", UINT64),
+    FIELD(8, "errors", STRING, .repeated = true),
+    FIELD(9, "dbSizeInUse", INT64),
+    FIELD(10, "isLearner", BOOL),
+    FIELD(11, "storageVersion", STRING),
+    FIELD(12, "dbSizeQuota", INT64),
+    FIELD(13, "downgradeInfo", MESSAGE, .message = &downgrade_info),
+    {0}};
 static const struct protobuf_message status_response = {"StatusResponse", status_response_fields};
 
 static const struct protobuf_message defragment_request = {"DefragmentRequest", nothing};
@@ -336,7 +340,8 @@ static const struct protobuf_message hash_kvrequest = {"HashKVRequest", hash_kvr
 
 static const struct protobuf_field hash_kvresponse_fields[] = {FIELD(1, "header", MESSAGE, .message = &response_header),
                                                                FIELD(2, "hash", INT),
-                                                               FIELD(3, "compact_revision", INT64), FIELD(4, "hash_revision", INT64),
+                                                               FIELD(3, "compact_revision", INT64),
+                                                               FIELD(4, "hash_revision", INT64),
                                                                {0}};
 static const struct protobuf_message hash_kvresponse = {"HashKVResponse", hash_kvresponse_fields};
 
@@ -352,7 +357,8 @@ static const struct protobuf_message snapshot_request = {"SnapshotRequest", noth
 static const struct protobuf_field snapshot_response_fields[] = {
     FIELD(1, "header", MESSAGE, .message = &response_header),
     FIELD(2, "remaining_bytes", UINT64),
-    FIELD(3, "blob", BYTES), FIELD(4, "version", STRING),
+    FIELD(3, "blob", BYTES),
+    FIELD(4, "version", STRING),
     {0}};
 static const struct protobuf_message snapshot_response = {"SnapshotResponse", snapshot_response_fields};
 

@@ -15,7 +15,7 @@
 #include "raftstore/log/snapfile.h"
 #include "raftstore/state/apply.h"
 
-#define ETCD_STORAGE_VERSION "3.5.0" /* of the files that are made: etcd opens older schemas, but no newer ones */
+#define ETCD_STORAGE_VERSION "3.5.0" /* the files' schema: etcd opens older ones, but no newer ones */
 
 struct etcdfile_lease;
 

@@ -53,8 +53,8 @@ cached_reads() { metric apiserver_watch_cache_consistent_read_total 'fallback="f
 lists_are_current() {
     local streams cached newest
     streams=$(streams) cached=$(cached_reads) newest=$(tail -n 1 "$work/made")
-    as get secrets -o json | jq -r '.items[].data.v' | uniq -c >"$work/listed"
-    [ "$(xargs <"$work/listed")" = "10 $(base64 -w 0 "$work/large")" ] || fail "the streamed Secrets differ"
+    as get secrets -o json | jq -r '.items[].data.v' | base64 -d | cmp - <(for _ in $(seq 10); do cat "$work/large"; done) ||
+        fail "the streamed Secrets differ"
     as get configmaps --chunk-size 0 -o name | grep -x "configmap/$newest" >/dev/null || fail "a list lacks $newest"
     [ "$(streams)" -gt "$streams" ] || fail "the list of Secrets was not streamed"
     [ "$(cached_reads)" -gt "$cached" ] || fail "the list of ConfigMaps was not a consistent read from the cache"

@@ -28,7 +28,7 @@ struct raw_http2 {
     int64_t granted[RAW_STREAMS + 1];                  /* by WINDOW_UPDATE: the connection, then streams 1, 3 … */
     char status[4], grpc_status[4], grpc_message[256]; /* the last ones */
 
-    struct buf *data;                                  /* gets the payload of DATA frames; NULL: it is dropped */
+    struct buf *data; /* gets the payload of DATA frames; NULL: it is dropped */
 
     struct buf in;
     nghttp2_hd_inflater *inflater;

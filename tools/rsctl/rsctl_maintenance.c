@@ -45,7 +45,8 @@ static void print_alarm_header(struct rsctl *r, struct slice response)
     if (!etcd_read_fields(response, &outer) || !etcd_read_fields(outer.text[1], &fields))
         fields = (struct etcd_fields){0};
 
-    struct kv_header h = {.member_id = fields.number[2], .revision = (int64_t)fields.number[3], .term = fields.number[4]};
+    struct kv_header h = {
+        .member_id = fields.number[2], .revision = (int64_t)fields.number[3], .term = fields.number[4]};
     for (size_t i = 0; i < sizeof fields.number[1]; i++)
         h.cluster_id[i] = (uint8_t)(fields.number[1] >> (56 - 8 * i));
     if (r->format == RSCTL_FIELDS)

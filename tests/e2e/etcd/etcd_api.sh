@@ -45,7 +45,7 @@ echo "  $count requests, the same answers"
 [ "$count" -gt 30 ] || fail "there are too few"
 expect "a field that is none" 'RangeRequest has no field .*kex.* 400$' "$(asked 25311 /v3/kv/range '{"kex":"YQ=="}')"
 expect "no base64" 'BAD.* 400$' "$(asked 25311 /v3/kv/range '{"key":"%"}')"
-expect "the version" '^\{"etcdserver":"3\.[0-9.]+","etcdcluster":"3\.[0-9.]+"\} 200$' "$(asked 25311 /version)"
+expect "the version" '^\{"etcdserver":"3\.[0-9.]+","etcdcluster":"3\.[0-9.]+","storage":"3\.5\.0"\} 200$' "$(asked 25311 /version)"
 expect "the health" '"health":"true"' "$(asked 25311 /health)"
 expect "the metrics" 'raftstore_watches' "$(asked 25311 /metrics)"
 coproc LINES { exec curl -sSN http://127.0.0.1:25311/v3/watch -d '{"create_request":{"key":"anNvbg=="}}' 2>&1; }

@@ -105,7 +105,7 @@ is "watch" "PUT w 1 PUT w 1 w 2 DELETE w 2 w" "$(tr '\n' ' ' <"$dir/w.simple" | 
 watched json events
 is "watch -w json" '["PUT",false] ["PUT",true] ["DELETE",true]' "$(jq -c '.events[] | [.type, has("prev_kv")]' "$dir/w.json" | tr '\n' ' ' | sed 's/ $//')"
 watched fields '^"Type"'
-is "watch -w fields" "Type Key" "$(fields <"$dir/w.fields" | cut -d' ' -f1,2)"
+is "watch -w fields" "$header Type Key" "$(fields <"$dir/w.fields" | cut -d' ' -f1-6)"
 watched lines '^20'
 is "watch -w lines" "ADDED MODIFIED DELETED" "$(grep '^20' "$dir/w.lines" | awk '{print $3}' | tr '\n' ' ' | sed 's/ $//')"
 rs snapshot save "$dir/backup" -w json | jq -e '.size > 0' >/dev/null || fail "snapshot save -w json"

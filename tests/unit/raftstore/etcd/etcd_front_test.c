@@ -306,7 +306,9 @@ static void a_stream_that_keeps_too_much_history_is_ended(void **state UNUSED)
 static void add_ann(void)
 {
     assert_int_equal(post("/v3/auth/role/add", "{\"name\":\"r\"}"), 200);
-    assert_int_equal(post("/v3/auth/role/grant", "{\"name\":\"r\",\"perm\":{\"permType\":2,\"key\":\"aw==\",\"range_end\":\"bA==\"}}"), 200);
+    assert_int_equal(post("/v3/auth/role/grant",
+                          "{\"name\":\"r\",\"perm\":{\"permType\":2,\"key\":\"aw==\",\"range_end\":\"bA==\"}}"),
+                     200);
     assert_int_equal(post("/v3/auth/user/add", "{\"name\":\"ann\",\"password\":\"word\"}"), 200);
     assert_int_equal(post("/v3/auth/user/grant", "{\"user\":\"ann\",\"role\":\"r\"}"), 200);
 }

@@ -23,6 +23,7 @@ int rsctl_usage(const char *format, ...)
 #include "tools/rsctl/rsctl_flags.c"
 #include "tools/rsctl/rsctl_kinds.c"
 #include "tools/rsctl/rsctl_print.c"
+#include "tools/rsctl/rsctl_words.c"
 #include "tools/rsctl/rsctl_top_view.c"
 
 #define assert_says(words) assert_non_null(strstr(complaint, words))
