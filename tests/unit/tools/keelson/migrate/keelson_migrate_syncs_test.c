@@ -15,6 +15,8 @@
 #include "tools/keelson/migrate/etcd.c"
 #include "tools/keelson/migrate/kubeadm_pods.c"
 #include "tools/keelson/migrate/master.c"
+#include "tools/keelson/migrate/phases.c"
+#include "tools/keelson/migrate/regroup.c"
 #include "tools/keelson/migrate/static_pod.c"
 #include "tools/keelson/settings/settings.c"
 #include "tools/keelson/state/file_write.c"
@@ -29,10 +31,10 @@ UNLINKED(api_close, api_list_metadata, api_open, api_probe, api_text, ask_to_con
          certificates_issue, config_is_from_kubeadm, kubelets_warn_of_skew, handover_take, handover_take_settings,
          install_await_vote, install_begin, install_clear_rsctl_env, install_publish_permissions, install_start,
          members_do, members_fetch_confirmed, migration_lead, migration_open, migration_reach, migration_regroup,
-         migration_survey, monotonic_ms, move_phase_length, move_phase_towards, move_record_version, plan_api_address,
-         plan_domain, plan_endpoint, plan_kubeconfig, plan_parse, plan_print, plan_ranges, plan_rsctl_env,
-         plan_store_address, move_note_additions, plan_warnings, sleep_ms, source_admit, source_close, source_open,
-         source_restore, unit_end_quickly, unit_start_quickly);
+         migration_survey, monotonic_ms, phase_step_applies, move_record_version, plan_api_address, plan_domain,
+         plan_endpoint, plan_kubeconfig, plan_parse, plan_print, plan_ranges, plan_rsctl_env, plan_store_address,
+         move_note_additions, plan_warnings, sleep_ms, source_admit, source_close, source_open, source_restore,
+         unit_end_quickly, unit_start_quickly);
 
 #define NEW_ETCD "etcd-keelson-2"
 
@@ -94,6 +96,31 @@ static void the_plan_the_record_and_the_confirmation(UNUSED void **state)
     assert_durable(MOVE_CONFIRMED);
 }
 
+static void another_master_leads_once_the_first_has_left(UNUSED void **state)
+{
+    struct move_host *h = &master;
+    const struct move_record joining = {"a", PHASE_JOIN, .turn = 2, .done = 2}, joined = {"a", PHASE_JOIN, 2, 3};
+    assert_ok(file_write(MOVE_PLAN, SLICE("{self: c, masters: [{name: a}, {name: b}, {name: c}]}"), 0600, NULL));
+
+    h->record = joining;
+    assert_ok(move_regroup_durably(h, "[\"a\",\"b\",\"c\"]", NULL));
+    assert_int_equal(move_regroup_durably(h, "[\"c\",\"b\"]", NULL), ERR_CONFLICT);
+    h->record = joined;
+    assert_int_equal(move_regroup_durably(h, "[\"c\",\"stranger\"]", NULL), ERR_CONFLICT);
+    h->record = joined;
+    assert_int_equal(move_regroup_durably(h, "[\"b\"]", NULL), ERR_CONFLICT);
+
+    h->record = joined;
+    assert_ok(move_regroup_durably(h, "[\"c\",\"b\"]", NULL));
+    assert_durable(MOVE_PLAN);
+    assert_durable(MOVE_RECORD);
+    h->record = (struct move_record){0};
+    assert_ok(read_record(h, NULL));
+    assert_ok(move_plan_read(h, NULL));
+    assert_true(move_is_first(h));
+    assert_string_equal(move_json_text(h, json_get(h->plan, "masters")), "[{\"name\":\"c\"},{\"name\":\"b\"}]");
+}
+
 static void what_the_way_back_needs(UNUSED void **state)
 {
     assert_ok(kubeadm_save(&master, NULL));
@@ -151,6 +178,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_plan_the_record_and_the_confirmation, make_master, free_master),
+        cmocka_unit_test_setup_teardown(another_master_leads_once_the_first_has_left, make_master, free_master),
         cmocka_unit_test_setup_teardown(what_the_way_back_needs, make_master, free_master),
         cmocka_unit_test_setup_teardown(a_manifest_that_is_removed_and_put_back, make_master, free_master),
         cmocka_unit_test_setup_teardown(the_restored_directory_of_etcd, make_master, free_master),
