@@ -322,11 +322,13 @@ static void use_pass(struct ingress *n, struct pass *p)
     if (is_complete) {
         record_keeper_confirm(n->keeper, &p->missing_namespaces);
         report(n, p);
-        if (p->lacks_record && !n->applied) /* HAProxy keeps the hosts of its last good configuration */
+        if (!p->lacks_record || n->applied)
+            apply(n, p);
+        else if (p->bad_record != NULL) /* HAProxy keeps the hosts of its last good configuration */
+            (void)err_set(&n->last, ERR_INVALID, "%s", p->owners.record_fault);
+        else
             (void)err_set(&n->last, ERR_BUSY, "the ConfigMap " INGRESS_CLAIMS_NAME " has not been written yet%s",
                           p->lacks_gateways ? ", because the Gateway API has not been listed" : "");
-        else
-            apply(n, p);
     }
     references_sweep(n->references);
     plan_recheck(n);

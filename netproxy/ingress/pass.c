@@ -7,6 +7,10 @@
 #include "netproxy/ingress/tables/sites.h"
 
 #define SERVICE_LABEL SLICE("kubernetes.io/service-name")
+#define BAD_LINE                                                                                                       \
+    "the ConfigMap " CLAIMS_NAMESPACE "/" INGRESS_CLAIMS_NAME " has the line \"%.*s\": write it in lower case, as in " \
+    "\"shop serves shop.example.com\""
+#define SHOWN_MAX ((size_t)300)
 
 const enum input_kind pass_gateway_kinds[GATEWAY_KINDS] = {
     [GATEWAY_CLASSES] = INPUT_GATEWAY_CLASSES,   [GATEWAY_GATEWAYS] = INPUT_GATEWAYS,
@@ -135,20 +139,28 @@ static struct json *claims_patch(struct json_doc *d, const struct json *stored, 
     return object;
 }
 
-/* A deleted record is written again. Only the first record, and the one that replaces a queue, need all objects. */
+/* A deleted record is written again. Only the first record, and the one that replaces a queue, need all objects.
+ * A record with a bad line is left to its editor, and the former one counts meanwhile. */
 static void settle_hosts(struct pass *p, const struct model_input *in, const struct gateway_input *gateways)
 {
     const struct json *stored =
         tree_or_null(p, map_get(&p->snapshot.objects[INPUT_CLAIMS], SLICE(CLAIMS_NAMESPACE "/" INGRESS_CLAIMS_NAME)));
-    const struct json *known = json_at(stored, "data." CLAIMS_KEY) != NULL ? stored : tree_or_null(p, p->memory.last);
+    const struct json *data = json_get(stored, "data");
+    const struct json *known = host_record_is_usable(data) ? stored : tree_or_null(p, p->memory.last);
     const struct host_record record = {json_get(known, "data"), &p->memory.gone, &p->missing_namespaces};
 
     gateways_settle_hosts(in, gateways, &record, &p->owners);
-    struct json *changes = host_record_changes(&p->owners, json_get(stored, "data"), p->doc);
+    struct json *changes = host_record_changes(&p->owners, data, p->doc);
     p->replaces_queue = host_record_is_queue(record.data);
     p->lacks_record = known == NULL && changes != NULL;
-    if (changes != NULL && !(p->lacks_gateways && (known == NULL || p->replaces_queue)))
+    const struct slice bad = host_record_bad_line(data);
+    if (bad.size > 0) {
+        p->bad_record = stored;
+        p->lacks_record = known == NULL;
+        p->owners.record_fault = arena_printf(&p->owners.arena, BAD_LINE, (int)MIN(bad.size, SHOWN_MAX), bad.data);
+    } else if (changes != NULL && !(p->lacks_gateways && (known == NULL || p->replaces_queue))) {
         p->claims_record = claims_patch(p->doc, stored, changes);
+    }
 }
 
 static void make_files(struct pass *p)
@@ -185,6 +197,8 @@ void pass_run(struct pass *p)
     settle_hosts(p, &in, &gateways);
     in.owners = &p->owners;
     model_make(&in, &p->model);
+    if (p->bad_record != NULL)
+        model_problem(&p->model, p->bad_record, "Invalid", p->owners.record_fault);
     gateways_make(&gateways, &p->model, &p->gateways);
     sites_make(&p->model, &p->gateways);
     make_files(p);

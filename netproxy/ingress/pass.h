@@ -30,6 +30,7 @@ struct pass {
     struct map files;                 /* the other files, except the route table */
     const struct json *claims_record; /* a patch for the ConfigMap of host_record.h, or NULL */
     bool replaces_queue;              /* 1.2.0 has written that last */
+    const struct json *bad_record;    /* that ConfigMap, if it has a bad line */
     bool lacks_record;                /* there is none yet, so no host is served */
     struct map missing_namespaces;    /* as in struct host_record */
 

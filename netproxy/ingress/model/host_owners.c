@@ -334,7 +334,7 @@ static const char *obstacle(const struct host_owners *o, const struct host_claim
 {
     const enum host_verdict verdict = host_owners_judge(o, c);
     if (verdict == HOST_UNRECORDED)
-        return "its line in " RECORD " has not been written yet";
+        return o->record_fault != NULL ? o->record_fault : "its line in " RECORD " has not been written yet";
     if (verdict == HOST_NO_ROOM)
         return "this namespace has used its share of " RECORD ": remove the lines of its former hosts there";
 

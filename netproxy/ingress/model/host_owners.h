@@ -61,6 +61,7 @@ struct host_owner {
 struct host_owners {
     struct arena arena;
     const struct map *namespaces; /* name → struct object *; NULL: every namespace exists */
+    const char *record_fault;     /* why no line can be added; may be NULL */
     struct host_claim *claims;
     size_t claim_count, claim_capacity, bytes;
     struct list lines;

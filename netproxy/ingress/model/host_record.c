@@ -3,6 +3,7 @@
 
 #include "netproxy/ingress/model/host_record.h"
 
+#include "common/kube/ingress_nginx.h"
 #include "netproxy/ingress/model/model.h"
 
 #include <ctype.h>
@@ -16,6 +17,7 @@ struct reading {
     const struct host_record *record;
     struct host_owners *owners;
     struct map uids; /* name → struct slice * */
+    bool is_queue;
 };
 
 /* Missing words are empty. False: no line is left. */
@@ -54,6 +56,8 @@ static struct host_tenant *recorded_tenant(const struct reading *r, struct slice
     const struct slice *recorded = map_get(&r->uids, name);
     if (t->is_present && (recorded == NULL || slice_equal(*recorded, t->uid)))
         return t;
+    if (recorded == NULL && !r->is_queue) /* an administrator's line: a mistyped name must not release the host */
+        return t;
 
     const struct slice uid = recorded == NULL ? SLICE("") : *recorded;
     SCOPED_TEXT char *identity = mem_printf("%.*s %.*s", SLICE_ARGS(name), SLICE_ARGS(uid));
@@ -69,11 +73,33 @@ static struct host_tenant *recorded_tenant(const struct reading *r, struct slice
 
 /* --- lines --- */
 
+static bool is_claim(const struct slice words[WORDS_MAX])
+{
+    return model_is_host(words[0]) && nginx_is_among(words[1], "serves routes listens secures") &&
+           model_is_host(words[2]);
+}
+
+static bool is_remark(struct slice word) { return word.size == 0 || word.data[0] == '#'; }
+
+struct slice host_record_bad_line(const struct json *data)
+{
+    struct slice words[WORDS_MAX];
+    for (struct slice rest = text_of(data, CLAIMS_KEY), line = rest; next_line(&rest, words); line = rest)
+        if (!is_remark(words[0]) && !(is_claim(words) && is_remark(words[3])) && !host_record_is_queue(data))
+            return slice_trim(slice_cut(&line, '\n'));
+    return SLICE("");
+}
+
+bool host_record_is_usable(const struct json *data)
+{
+    return json_get(data, CLAIMS_KEY) != NULL && host_record_bad_line(data).size == 0;
+}
+
 /* False: the line is no claim, or its namespace is gone. */
 static bool read_claim(const struct reading *r, const struct slice words[WORDS_MAX], struct host_claim *ret)
 {
     struct arena *arena = &r->owners->arena;
-    if (!model_is_host(words[0]) || !model_is_host(words[2]))
+    if (!is_claim(words))
         return false;
 
     *ret = (struct host_claim){OWNER_ROUTE, words[2], words[0], .is_idle = true};
@@ -83,8 +109,6 @@ static bool read_claim(const struct reading *r, const struct slice words[WORDS_M
         ret->kind = OWNER_CERTIFICATE;
     else if (slice_is(words[1], "serves"))
         ret->pattern = slice_from(words[2], words[2].data[0] == '*');
-    else if (!slice_is(words[1], "routes"))
-        return false;
 
     ret->key = host_claim_key(ret, arena);
     return recorded_tenant(r, words[0]) != NULL;
@@ -185,10 +209,10 @@ static void read_queue(struct reading *r)
 
 void host_record_settle(const struct host_record *record, struct host_owners *o)
 {
-    struct reading r = {.record = record, .owners = o};
+    struct reading r = {.record = record, .owners = o, .is_queue = host_record_is_queue(record->data)};
 
     host_owners_sort(o);
-    if (host_record_is_queue(record->data))
+    if (r.is_queue)
         read_queue(&r);
     else
         read_record(&r);

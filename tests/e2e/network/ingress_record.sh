@@ -75,9 +75,21 @@ start_ingress "$(api_url)" --address 127.0.0.1
 gets shop.test other
 expect "the bystander" '^other$' "$(server other.test)"
 
+step "a mistyped line releases nothing"
+edit() {
+    KUBE_EDITOR="sed -i '$1'" kubectl -n kube-system edit configmap keelson-ingress-hosts >/dev/null || fail "the edit"
+}
+edit 's/other serves shop/shop serve shop/'
+until_output 30 "an Event names it" 'has the line "shop serve shop.test"' kubectl -n kube-system get events \
+    --field-selector involvedObject.kind=ConfigMap,reason=Invalid
+expect "the former owner" '^other$' "$(server shop.test)"
+stop_controller
+start_ingress "$(api_url)" --address 127.0.0.1
+until_output 30 "a new controller names it" 'has the line "shop serve shop.test".* 503$' readiness
+expect "the former owner stays" '^other$' "$(server shop.test)"
+
 step "an administrator gives the host back"
-KUBE_EDITOR="sed -i 's/other serves shop/shop serves shop/'" \
-    kubectl -n kube-system edit configmap keelson-ingress-hosts >/dev/null || fail "the edit"
+edit 's/shop serve shop/shop serves shop/'
 gets shop.test shop
 
 step "two nodes write at once"

@@ -114,14 +114,14 @@ static void store(struct json *record)
 {
     SCOPED(buf_release) struct buf text = {};
     SCOPED_TEXT char *version = mem_printf("%u", ++versions);
-    const bool has_data = json_get(record, "data") != NULL;
+    const bool is_usable = host_record_is_usable(json_get(record, "data"));
 
     json_set_str(p.doc, json_get(record, "metadata"), "namespace", CLAIMS_NAMESPACE);
     json_set_str(p.doc, json_get(record, "metadata"), "resourceVersion", version);
     json_print(record, &text);
     renew_pass();
     put_json(INPUT_CLAIMS, buf_slice(&text));
-    if (has_data) {
+    if (is_usable) {
         object_unref(p.memory.last);
         p.memory.last = object_ref(map_get(&p.snapshot.objects[INPUT_CLAIMS], RECORD_KEY));
     }
@@ -304,6 +304,42 @@ static void an_administrator_gives_a_host_away(UNUSED void **state)
     edit_claims("");
     settle();
     assert_true(serves_ingress("stranger", HOST));
+}
+
+static void a_bad_line_releases_nothing(UNUSED void **state)
+{
+    static const char *const lines[] = {"owner serve " HOST,
+                                        "Owner serves " HOST,
+                                        "owner serves A.b.test",
+                                        "owner serves",
+                                        "owner " HOST,
+                                        "owner serves https://" HOST,
+                                        "owner serves c.test " HOST,
+                                        "third serves c.test owner serves " HOST};
+    put_ingress("owner", HOST, "");
+    put_ingress("third", "new.test", "");
+    for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
+        edit_claims(lines[i]);
+        settle();
+        assert_slice_equal(stored_text("claims"), lines[i]);
+        assert_true(serves_ingress("owner", HOST));
+        assert_false(serves_ingress("stranger", HOST));
+        assert_problem("Invalid", lines[i]);
+        assert_problem("NotRecorded", lines[i]);
+    }
+
+    edit_claims("owner serves " HOST " # corrected");
+    settle();
+    assert_true(serves_ingress("owner", HOST) && serves_ingress("third", "new.test"));
+}
+
+static void a_mistyped_namespace_releases_nothing(UNUSED void **state)
+{
+    edit_claims("onwer serves " HOST);
+    confirm_absences();
+    settle();
+    assert_false(serves_ingress("stranger", HOST));
+    assert_problem("Taken", "by the line \"onwer serves " HOST "\"");
 }
 
 static void a_deleted_record_is_written_again(UNUSED void **state)
@@ -658,6 +694,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_the_api_tells_that_a_namespace_is_gone, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(a_namespace_of_the_same_name_is_another, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(an_administrator_gives_a_host_away, begin_with_a_rival, end),
+        cmocka_unit_test_setup_teardown(a_bad_line_releases_nothing, begin_with_a_rival, end),
+        cmocka_unit_test_setup_teardown(a_mistyped_namespace_releases_nothing, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(a_deleted_record_is_written_again, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(a_host_is_not_served_before_its_line, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(one_namespace_cannot_fill_the_record, begin_with_a_rival, end),
