@@ -318,8 +318,8 @@ static const char *put_raw(struct encoder *e, const char *p, const struct type *
 
     if (f->flags & (FIELD_SCHEMA_OR_LIST | FIELD_SCHEMA_OR_BOOL))
         return put_schema_union(e, p, owner, (f->flags & FIELD_SCHEMA_OR_BOOL) != 0);
-    if (f->shape == FIELD_MAP) /* lists of strings, of a user or a schema */
-        return put_list(e, p, owner, strcmp(f->name, "extra") == 0 ? &extra : &dependencies);
+    if (f->shape == FIELD_MAP) /* lists of strings */
+        return put_list(e, p, owner, strcmp(f->name, "dependencies") == 0 ? &dependencies : &extra);
     return put_literal(e, p, FIELD_RAW, 1);
 }
 

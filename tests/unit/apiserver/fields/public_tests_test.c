@@ -171,7 +171,8 @@ static void check_pairs(int minor)
     for (size_t i = 0; i < found.gl_pathc; i++)
         differing += !pair_is_one_object(found.gl_pathv[i], minor == KUBE_MINOR_NUMBER, &tableless);
     assert_int_equal(differing, 0);
-    assert_int_equal(tableless, ARRAY_LEN(no_bodies)); /* each of them is needed */
+    /* Each of them is needed. 1.37 has no PodStatusResult. */
+    assert_int_equal(tableless, ARRAY_LEN(no_bodies) - (minor >= 37));
     globfree(&found);
 }
 
@@ -186,6 +187,12 @@ static void older_serialization_pairs(void **state)
 {
     (void)state;
     check_pairs(KUBE_MINOR_OLDEST);
+}
+
+static void previous_serialization_pairs(void **state)
+{
+    (void)state;
+    check_pairs(KUBE_MINOR_NUMBER - 1);
 }
 
 /* Errors of the standard that Kubernetes does not make: clients rely on it. */
@@ -290,9 +297,8 @@ static void pod_security_cases(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(serialization_pairs),
-        cmocka_unit_test(older_serialization_pairs),
-        cmocka_unit_test(json_patch_cases),
+        cmocka_unit_test(serialization_pairs),          cmocka_unit_test(older_serialization_pairs),
+        cmocka_unit_test(previous_serialization_pairs), cmocka_unit_test(json_patch_cases),
         cmocka_unit_test(pod_security_cases),
     };
     return RUN_TESTS(tests);
