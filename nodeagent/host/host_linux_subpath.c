@@ -251,13 +251,15 @@ static uint64_t attributes_of(int64_t restrictions)
            ((restrictions & HOST_NO_DEVICES) != 0 ? MOUNT_ATTR_NODEV : 0U);
 }
 
-/* The part's "restrictions" are set, and those in "lifted" are cleared. */
+/* The part's "restrictions" are set, and those in "lifted" are cleared. A user namespace cannot clear them, and
+ * neither can the runtime in it. */
 static int mount_restrict(int tree, const struct json *entry, struct err *reterr)
 {
     struct mount_attr attributes = {.attr_set = attributes_of(json_int_at(entry, "restrictions", 0)),
                                     .attr_clr = attributes_of(json_int_at(entry, "lifted", 0))};
     if ((attributes.attr_set | attributes.attr_clr) != 0 &&
-        mount_setattr(tree, "", AT_EMPTY_PATH, &attributes, sizeof attributes) != 0)
+        mount_setattr(tree, "", AT_EMPTY_PATH, &attributes, sizeof attributes) != 0 &&
+        (errno != EPERM || attributes.attr_set != 0))
         return err_set_errno(reterr, errno, "set its mount options");
     return 0;
 }

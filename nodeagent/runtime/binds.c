@@ -63,17 +63,26 @@ const char *binds_part_add(struct binds *b, struct json *part)
     return arena_printf(b->arena, "%s/" HOST_SUBPATHS "/%zu", b->directory, json_size(b->subpaths) - 1);
 }
 
+/* crun 1.27 to 1.29 keep the restrictions of a read-only mount's source, which an emptyDir must not have. */
+static unsigned restrictions_to_lift(const struct binds *b, const struct pod_mount *m, const struct pod_volume *real)
+{
+    SCOPED(buf_release) struct buf table = {};
+    const bool is_lifted = real->kind == POD_VOLUME_EMPTY_DIR && m->read_only && !b->restricts_sources;
+    return is_lifted ? host_restrictions(b->pod_directory, &table) : 0;
+}
+
 /* Lists a source for the shim to mount: a subPath of the volume, a path in the host's mount namespace, or one that
- * gets restrictions. */
+ * gains or loses restrictions. */
 static int sub_path_list(struct binds *b, const struct pod_mount *m, const struct pod_volume *real, bool is_of_host,
                          const char **source, struct err *reterr)
 {
     const unsigned restrictions = b->restricts_sources ? option_restrictions(real) : 0;
+    const unsigned lifted = restrictions_to_lift(b, m, real);
     const bool is_shared = is_of_host && m->propagation == POD_MOUNTS_SHARED;
     const bool is_recursive = is_sealed_by_shim(b, m);
     const char *path = m->sub_path == NULL ? "" : m->sub_path;
     int rv = m->expand ? sub_path_expand(b, m->sub_path, &path, reterr) : 0;
-    if (rv < 0 || (*path == '\0' && !is_shared && restrictions == 0 && !is_recursive))
+    if (rv < 0 || (*path == '\0' && !is_shared && (restrictions | lifted) == 0 && !is_recursive))
         return rv;
     struct json *part = json_new_object(b->doc);
     json_set_str(b->doc, part, "volume", m->volume);
@@ -84,6 +93,7 @@ static int sub_path_list(struct binds *b, const struct pod_mount *m, const struc
     json_set_bool(b->doc, part, "shared", is_shared);
     json_set_bool(b->doc, part, "slave", m->propagation != POD_MOUNTS_SHARED);
     json_set_int(b->doc, part, "restrictions", restrictions);
+    json_set_int(b->doc, part, "lifted", lifted);
     json_set_bool(b->doc, part, "recursiveReadOnly", is_recursive);
 
     struct json *asked = json_ensure_object(b->doc, part, "asked");

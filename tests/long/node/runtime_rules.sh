@@ -17,6 +17,8 @@ export CONTAINERD_CONFIG='[plugins."io.containerd.grpc.v1.cri".containerd]
 snapshotter = "'$snapshotter'"
 runtimes.runc.runtime_type = "io.containerd.runc.v2"'
 if on_containerd; then handlers=(runc); else handlers=(crun wrapper); fi
+mkdir "$work/disk" && mount --mkdir --bind -o noexec "$work/disk" /run/cluster && ln -s /run/cluster "$CLUSTER_DIR" ||
+    fail "a disk with noexec"
 up
 kubectl create configmap outer --from-literal key=value >/dev/null || fail "create the ConfigMap"
 
@@ -44,6 +46,14 @@ volume_in_empty_dir() {
     mounting "$1" '{name: o, mountPath: /app, readOnly: true}, {name: e, mountPath: /app/a/b}'
     runs "$1"
     expect "the inner volume" '^new$' "$(inside "$1/main" 'touch /app/a/b/new && ls /app/a/b')"
+    is_read_only "$1" /app
+}
+
+program_in_empty_dir() {
+    mounting "$1" '{name: o, mountPath: /app, readOnly: true}' \
+        "initContainers: [$(container init 'volumeMounts: [{name: o, mountPath: /app}]' 'cp /bin/sh /app/')]"
+    runs "$1"
+    expect "it runs although the disk has noexec" '^ran$' "$(inside "$1/main" '/app/sh -c "echo ran"')"
     is_read_only "$1" /app
 }
 
@@ -83,7 +93,7 @@ for handler in "${handlers[@]}"; do
         --overrides "{\"spec\": {\"runtimeClassName\": \"$handler\"}}"
 
     for rule in subpath_in_config_map file_in_config_map volume_in_empty_dir link_in_empty_dir recursive_read_only \
-        image_volume; do
+        program_in_empty_dir image_volume; do
         step "$rule with $handler"
         ("$rule" "${rule//_/-}-$handler") || failed+=("$rule with $handler;")
     done
