@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
@@ -16,6 +17,10 @@
 #include "nodeagent/host/host_linux_parts.h"
 
 #define OUTPUT_BYTES_MAX 300
+/* More than a runtime needs for an empty container. */
+#define RESERVE_DISK_BYTES ((size_t)256 << 10)
+#define RESERVE_MEMORY_BYTES ((size_t)16 << 20)
+#define RESERVE_PROCESSES 32
 #define LAYERS "lowerdir=lower,upperdir=../upper,workdir=../work"
 
 static int directories_make(const char *directory, struct err *reterr)
@@ -121,9 +126,43 @@ static void remains_remove(const char *directory, const char *cgroup)
     (void)host_remove_tree(directory, NULL);
 }
 
+static bool has_disk_reserve(const char *root)
+{
+    SCOPED_TEXT char *directory = mem_printf("%s/run/" HOST_TRIAL_DIRECTORY, root);
+    SCOPED_TEXT char *path = mem_printf("%s/reserve", directory), *bytes = mem_zalloc(RESERVE_DISK_BYTES);
+    int rv = host_mkdirs(directory, 0700, NULL);
+    if (rv == 0)
+        rv = host_write_file(path, slice_of(bytes, RESERVE_DISK_BYTES), 0600, NULL);
+    (void)host_remove_tree(directory, NULL); /* or the next trial does */
+    return rv != ERR_NO_SPACE;
+}
+
+/* Each child starts the next, so all of them exist at once. */
+static bool has_process_reserve(void)
+{
+    int status = 0;
+    for (int depth = 0; depth < RESERVE_PROCESSES; depth++) {
+        const pid_t pid = fork();
+        const bool has = pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
+        if (pid != 0 && depth == 0)
+            return has;
+        if (pid != 0)
+            _exit(!has);
+    }
+    _exit(0);
+}
+
+static bool has_memory_reserve(void)
+{
+    void *memory = mmap(NULL, RESERVE_MEMORY_BYTES, PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
+    return memory != MAP_FAILED && munmap(memory, RESERVE_MEMORY_BYTES) == 0;
+}
+
 int host_trial_main(int argc, char **argv)
 {
     struct err err;
+    if (argc == 2)
+        return has_disk_reserve(argv[1]) && has_process_reserve() && has_memory_reserve() ? 0 : 1;
     if (argc != 4)
         return 2;
 
@@ -139,5 +178,5 @@ int host_trial_main(int argc, char **argv)
     if (rv == 0)
         return 0;
     (void)fprintf(stderr, "%s\n", err.message);
-    return rv == ERR_CANCELED ? 1 : HOST_TRIAL_FAILED;
+    return rv == ERR_CANCELED || rv == ERR_NO_SPACE ? 1 : HOST_TRIAL_FAILED;
 }

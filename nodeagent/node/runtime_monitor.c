@@ -3,7 +3,6 @@
 #include "common/base.h"
 #include "nodeagent/node/runtime_monitor.h"
 
-#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 
@@ -29,17 +28,9 @@ struct runtime_monitor {
     bool is_suspect; /* the next check includes the test container */
     unsigned failures;
     char version[96], problem[ERR_MESSAGE_MAX]; /* "": none */
+    char failure[ERR_MESSAGE_MAX];              /* of the current check */
     void (*stopped)(void *arg);
 };
-
-static bool names_shortage(const char *message)
-{
-    static const int numbers[] = {ENOSPC, EDQUOT, ENOMEM, EAGAIN, EMFILE};
-    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
-        if (strcasestr(message, strerror(numbers[i])) != NULL)
-            return true;
-    return false;
-}
 
 /* The first message stays, because a runtime's messages may contain the time. */
 static void outcome_note(struct runtime_monitor *m, enum outcome outcome, const char *why)
@@ -56,14 +47,14 @@ static void outcome_note(struct runtime_monitor *m, enum outcome outcome, const 
     }
 }
 
-static void check_end(struct runtime_monitor *m, enum outcome outcome, const char *why)
+static void check_end(struct runtime_monitor *m, enum outcome outcome)
 {
     if (m->stopped != NULL) {
         m->stopped(m->o.arg);
         return;
     }
 
-    outcome_note(m, outcome == OUTCOME_FAILS && names_shortage(why) ? OUTCOME_UNKNOWN : outcome, why);
+    outcome_note(m, outcome, m->failure);
     if (m->failures > 0 && m->failures < FAILURES_MIN) {
         loop_timer_start(&m->o.env->loop, &m->timer, CONFIRM_MS);
         return;
@@ -93,13 +84,35 @@ static const char *errors_line(struct proc_run *run)
     return run->errors.size > 0 ? run->errors.data : "it fails or hangs without a message";
 }
 
+static int exit_code(int status, const struct proc_exit *exit)
+{
+    return status == 0 && exit->signal == 0 ? exit->code : -1;
+}
+
+static void on_reserves(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    check_end(run->data, exit_code(status, exit) == 0 ? OUTCOME_FAILS : OUTCOME_UNKNOWN);
+}
+
+/* A runtime has no exit code for a shortage, so a helper tries the same resources. */
+static void failure_confirm(struct runtime_monitor *m, const char *why)
+{
+    const char *argv[ARRAY_LEN(m->argv)] = {m->o.self, "trial", m->o.root};
+    memcpy(m->argv, argv, sizeof argv);
+    (void)snprintf(m->failure, sizeof m->failure, "%s", why);
+    if (m->stopped == NULL)
+        process_run(m, on_reserves);
+    else
+        check_end(m, OUTCOME_UNKNOWN);
+}
+
 static void on_trial(struct proc_run *run, int status, const struct proc_exit *exit)
 {
-    const int code = status == 0 && exit->signal == 0 ? exit->code : -1;
+    const int code = exit_code(status, exit);
     if (code == HOST_TRIAL_FAILED)
-        check_end(run->data, OUTCOME_FAILS, errors_line(run));
+        failure_confirm(run->data, errors_line(run));
     else
-        check_end(run->data, code == 0 ? OUTCOME_WORKS : OUTCOME_UNKNOWN, "");
+        check_end(run->data, code == 0 ? OUTCOME_WORKS : OUTCOME_UNKNOWN);
 }
 
 static void trial_start(struct runtime_monitor *m)
@@ -127,7 +140,10 @@ static void on_version(struct proc_run *run, int status, const struct proc_exit 
         const bool is_slow = status == 0 && exit->signal == SIGKILL && m->version[0] != '\0';
         (void)err_set(&why, ERR_UNAVAILABLE, "cannot run %s: %.300s", m->o.program,
                       status < 0 ? run->err.message : errors_line(run));
-        check_end(m, is_slow ? OUTCOME_UNKNOWN : OUTCOME_FAILS, why.message);
+        if (is_slow)
+            check_end(m, OUTCOME_UNKNOWN);
+        else
+            failure_confirm(m, why.message);
         return;
     }
 
@@ -137,7 +153,7 @@ static void on_version(struct proc_run *run, int status, const struct proc_exit 
     if (m->is_suspect && m->stopped == NULL)
         trial_start(m);
     else
-        check_end(m, OUTCOME_WORKS, "");
+        check_end(m, OUTCOME_WORKS);
 }
 
 static void on_timer(struct timer *t)

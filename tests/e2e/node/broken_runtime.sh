@@ -8,7 +8,7 @@ needs containers
 mkdir "$work/path"
 cat >"$work/path/crun" <<END
 #!/bin/sh
-case "\$*" in *" create "*) ! cat "$work/refusal" >&2 2>/dev/null || exit 1 ;; esac
+case "\$*" in *" create "*) echo >>"$work/creates" && ! cat "$work/refusal" >&2 2>/dev/null || exit 1 ;; esac
 exec $(command -v crun) "\$@"
 END
 chmod +x "$work/path/crun"
@@ -39,7 +39,7 @@ until_output 60 "Ready" "^True" ready
 until_true 60 "the waiting pod runs" running run=late 1
 
 step "pods use another runtime than the broken one"
-echo "out of order" >"$work/refusal"
+echo "out of order: No space left on device" >"$work/refusal"
 kill_agent
 until_output 90 "not Ready" "^False .*out of order" ready
 KEELSON_DEFAULT_RUNTIME_HANDLER=runc kill_agent
@@ -61,8 +61,19 @@ in_node mount -t tmpfs -o nr_inodes=1 full "$node/run"
 kill_agent
 until_output 60 "Ready" "^True" ready
 
+step "a disk that is full only for the runtime"
+in_node mount -t tmpfs -o size=64k small "$node/run"
+echo "out of order" >"$work/refusal"
+before=$(wc -l <"$work/creates")
+kill_agent
+has_tried() { [ "$(wc -l <"$work/creates")" -gt "$before" ]; }
+until_true 60 "the test container has failed" has_tried
+sleep 4 # three failures would take two seconds
+expect "Ready" "^True" "$(ready)"
+rm "$work/refusal"
+
 step "a restart does not count the Ready condition of the last run"
-in_node umount "$node/run" "$node/run"
+in_node umount "$node/run" "$node/run" "$node/run"
 out=$(keelson down 2>&1 && keelson up --masters 1 --nodes 1 --keep=false 2>&1) || fail "a new cluster: $out"
 for member in node-1 master-1 balance; do keelson kill "$member" >/dev/null || fail "kill $member"; done
 stopped=$EPOCHSECONDS
