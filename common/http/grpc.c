@@ -200,6 +200,7 @@ void grpc_call_start(struct env *env, struct grpc_call *c)
         {SLICE("user-agent"), SLICE("grpc-keelson")},
         {SLICE("grpc-timeout"), slice_str(c->timeout)},
         {SLICE("token"), slice_str(c->token)},
+        c->metadata,
     };
     struct http2_header sent[ARRAY_LEN(headers)]; /* without those that this call does not have */
     size_t count = 0;

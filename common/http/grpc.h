@@ -40,12 +40,13 @@ enum grpc_status {
 };
 
 struct grpc_call {
-    const char *address;  /* as of net_connect_options; borrowed until done, like what follows */
-    struct tls *tls;      /* NULL: plain */
-    const char *method;   /* "/csi.v1.Identity/Probe" */
-    struct slice request; /* a message */
-    const char *token;    /* the header "token", which identifies the user to etcd; NULL: none */
-    unsigned timeout_ms;  /* duration of the whole call, sent to the server; only a stream may have 0: none */
+    const char *address;          /* as of net_connect_options; borrowed until done, like what follows */
+    struct tls *tls;              /* NULL: plain */
+    const char *method;           /* "/csi.v1.Identity/Probe" */
+    struct slice request;         /* a message */
+    const char *token;            /* the header "token", which identifies the user to etcd; NULL: none */
+    struct http2_header metadata; /* a further header, or zero */
+    unsigned timeout_ms;          /* duration of the whole call, sent to the server; only a stream may have 0: none */
     /* For a stream: called with each message, which is borrowed and has at most `message_max` bytes. */
     void (*on_message)(struct grpc_call *c, struct slice message);
     size_t message_max; /* 0: GRPC_MESSAGE_MAX */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/uv/uv_env.h"
+#include "nodeagent/command/containerd_list.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/image/image.h"
 #include "nodeagent/image/image_import.h"
@@ -169,8 +170,10 @@ static int run(struct command *c, int (*verb)(struct command *c), char **nodes)
     if (host_facts("/", &c->facts, &err) < 0)
         return failed(NULL, &err);
     for (size_t i = 0; i < c->count; i++) {
-        c->nodes[i] =
-            (struct image_node){.name = nodes[2 * i], .root = nodes[2 * i + 1], .architecture = c->facts.architecture};
+        c->nodes[i] = (struct image_node){.name = nodes[2 * i],
+                                          .root = nodes[2 * i + 1],
+                                          .architecture = c->facts.architecture,
+                                          .list = containerd_list};
         if (image_node_open(&c->nodes[i], verb != list, &err) < 0)
             return failed(&c->nodes[i], &err);
     }

@@ -33,6 +33,7 @@ struct grpc_query {
     void (*done)(struct grpc_query *a, int status, const struct err *why); /* as in grpc_call */
     void (*on_message)(struct grpc_query *a); /* for each message of a stream, in `response`; NULL: the call is unary */
     void *data;                               /* for the caller's use */
+    struct http2_header metadata;             /* as in grpc_call */
     struct json *response;                    /* valid while a callback runs */
 
     struct grpc_call call; /* private from here on */

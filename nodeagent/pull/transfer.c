@@ -144,7 +144,7 @@ void transfer_client_release(struct transfer_client *c)
 
 /* --- one server --- */
 
-/* libcurl knows neither ports nor "*." in no_proxy, and its older releases know no CIDRs. */
+/* Unlike containerd, libcurl knows neither ports nor "*." in no_proxy. */
 static bool is_direct(const char *url)
 {
     struct http_target target;

@@ -12,7 +12,6 @@
 
 #define DESCRIPTION "image-store" /* .json, in the node's directory */
 #define STATE_BYTES_MAX ((size_t)4 * 1024 * 1024)
-#define CTR_WORDS 5 /* arguments of ctr before its command */
 
 int image_node_describe(const char *root, const char *endpoint, const char *preloaded, struct err *reterr)
 {
@@ -75,6 +74,11 @@ static const char *canonical(struct image_node *n, struct slice name)
     return image_ref_parse(text_of(n, name), &ref, NULL) == 0 ? text_of(n, slice_str(ref.canonical)) : "";
 }
 
+static const char *size_text(struct image_node *n, double bytes)
+{
+    return arena_printf(&n->arena, "%.1f MiB", bytes / 1048576);
+}
+
 static void row_add(struct image_node *n, struct image_row row)
 {
     row.next = n->rows;
@@ -102,12 +106,11 @@ static void layout_read(struct image_node *n, const char *layout, enum image_ori
         struct json *manifest = NULL;
         (void)image_layout_manifest(layout, image_layout_digest(at.value), n->architecture, n->doc, &manifest,
                                     NULL); /* on failure the ID is unknown */
-        row_add(n, (struct image_row){
-                       .name = canonical(n, image_layout_name(at.value)),
-                       .id = text_of(n, json_string_at(manifest, "config.digest")),
-                       .source = text_of(n, image_layout_source(at.value)),
-                       .size = arena_printf(&n->arena, "%.1f MiB", (double)image_manifest_size(manifest) / 1048576),
-                       .origin = origin});
+        row_add(n, (struct image_row){.name = canonical(n, image_layout_name(at.value)),
+                                      .id = text_of(n, json_string_at(manifest, "config.digest")),
+                                      .source = text_of(n, image_layout_source(at.value)),
+                                      .size = size_text(n, (double)image_manifest_size(manifest)),
+                                      .origin = origin});
     }
 }
 
@@ -165,62 +168,47 @@ static int blobs_link(struct image_node *n, const char *layout, struct err *rete
 
 /* --- containerd --- */
 
-/* The first CTR_WORDS entries of `words` are filled here. */
-static int ctr_run(struct image_node *n, const char **words, struct buf *out, struct err *reterr)
+/* The CRI plugin adds a name that is the image's ID, with the same target as its other names. */
+static int containerd_read(struct image_node *n, struct err *reterr)
 {
-    const char *front[CTR_WORDS] = {"ctr", "--address", n->endpoint, "--namespace", "k8s.io"};
-    memcpy(words, front, sizeof front);
-    return host_program_run(words, out, reterr);
-}
+    SCOPED(map_release) struct map ids = {}, images = {}; /* by target; by ID */
+    struct json *names = NULL, *sizes = NULL;
+    struct image_ref ref;
+    int rv = n->list(n, IMAGE_LIST_NAMES, &names, reterr);
+    if (rv == 0)
+        rv = n->list(n, IMAGE_LIST_SIZES, &sizes, reterr);
 
-static struct slice word_cut(struct slice *line)
-{
-    *line = slice_trim(*line);
-    return slice_cut(line, ' ');
-}
+    for (struct json_iterator at = json_iterate(sizes); json_next(&at);)
+        (void)map_put(&images, json_string_at(at.value, "id"), at.value);
+    for (struct json_iterator at = json_iterate(names); json_next(&at);)
+        if (image_digest_valid(json_string_at(at.value, "name")))
+            (void)map_put(&ids, json_string_at(at.value, "target.digest"), json_get(at.value, "name"));
 
-/* "REF TYPE DIGEST SIZE UNIT …". CRI adds a reference that is the image's id, with the same DIGEST as its names. */
-static int ctr_read(struct image_node *n, struct err *reterr)
-{
-    SCOPED(buf_release) struct buf text = {0};
-    SCOPED(map_release) struct map ids = {0};
-    const int rv = ctr_run(n, (const char *[]){[CTR_WORDS] = "images", "list", NULL}, &text, reterr);
-    struct slice rest = buf_slice(&text);
-    for ((void)slice_cut(&rest, '\n'); rest.size > 0;) {
-        struct slice line = slice_cut(&rest, '\n'), words[5];
-        struct image_ref ref;
-        for (size_t i = 0; i < ARRAY_LEN(words); i++)
-            words[i] = word_cut(&line);
-        if (image_digest_valid(words[0]))
-            (void)map_put(&ids, words[2], (void *)text_of(n, words[0]));
-        else if (image_ref_parse(text_of(n, words[0]), &ref, NULL) == 0)
-            row_add(n,
-                    (struct image_row){
-                        .name = text_of(n, words[0]),
-                        .source = text_of(n, words[2]),
-                        .size = arena_printf(&n->arena, "%s %s", text_of(n, words[3]), text_of(n, words[4])),
-                        .origin = image_layout_find(path_of(n, IMAGE_PINNED), &ref, n->doc) != NULL ? IMAGE_WAS_IMPORTED
-                                                                                                    : IMAGE_PULLED});
-    }
-    for (struct image_row *row = n->rows; row != NULL; row = row->next) {
-        const char *id = map_get(&ids, slice_str(row->source));
-        row->id = id == NULL ? "" : id;
+    for (struct json_iterator at = json_iterate(names); json_next(&at);) {
+        const struct slice name = json_string_at(at.value, "name"), target = json_string_at(at.value, "target.digest");
+        const struct slice id = json_string(map_get(&ids, target));
+        if (image_digest_valid(name) || image_ref_parse(text_of(n, name), &ref, NULL) != 0)
+            continue;
+
+        const bool is_pinned = image_layout_find(path_of(n, IMAGE_PINNED), &ref, n->doc) != NULL;
+        row_add(n, (struct image_row){.name = text_of(n, name),
+                                      .id = text_of(n, id),
+                                      .source = text_of(n, target),
+                                      .size = size_text(n, (double)json_int_at(map_get(&images, id), "size", 0)),
+                                      .origin = is_pinned ? IMAGE_WAS_IMPORTED : IMAGE_PULLED});
     }
     return rv;
 }
 
 /* Checks for sandboxes, and for containers that the agent did not create. */
-static int ctr_check_unused(struct image_node *n, const struct image_ref *ref, struct err *reterr)
+static int containerd_check_unused(struct image_node *n, const struct image_ref *ref, struct err *reterr)
 {
-    SCOPED(buf_release) struct buf text = {0};
-    int rv = ctr_run(n, (const char *[]){[CTR_WORDS] = "containers", "list", NULL}, &text, reterr);
-    for (struct slice rest = buf_slice(&text); rest.size > 0 && rv == 0;) {
-        struct slice line = slice_cut(&rest, '\n');
-        const struct slice id = word_cut(&line);
-        if (slice_is(word_cut(&line), ref->canonical))
-            rv =
-                err_set(reterr, ERR_CONFLICT, "%s is in use by container %.12s of containerd", ref->canonical, id.data);
-    }
+    struct json *containers = NULL;
+    const int rv = n->list(n, IMAGE_LIST_CONTAINERS, &containers, reterr);
+    for (struct json_iterator at = json_iterate(containers); json_next(&at);)
+        if (slice_is(json_string_at(at.value, "image"), ref->canonical))
+            return err_set(reterr, ERR_CONFLICT, "%s is in use by container %.12s of containerd", ref->canonical,
+                           text_of(n, json_string_at(at.value, "id")));
     return rv;
 }
 
@@ -287,7 +275,7 @@ int image_node_read(struct image_node *n, struct err *reterr)
     mem_free(run);
 
     if (n->endpoint != NULL)
-        return ctr_read(n, reterr);
+        return containerd_read(n, reterr);
     layout_read(n, n->preloaded, IMAGE_PRELOADED);
     layout_read(n, path_of(n, "images"), IMAGE_PULLED);
     layout_read(n, path_of(n, IMAGE_IMPORTED), IMAGE_WAS_IMPORTED);
@@ -344,7 +332,7 @@ int image_node_may_remove(struct image_node *n, const struct image_ref *ref, str
                                use->pod);
     }
     if (is_removable)
-        return n->endpoint == NULL ? 0 : ctr_check_unused(n, ref, reterr);
+        return n->endpoint == NULL ? 0 : containerd_check_unused(n, ref, reterr);
     return is_preloaded ? err_set(reterr, ERR_FORBIDDEN, "%s is preloaded from %s and cannot be removed",
                                   ref->canonical, n->preloaded)
                         : err_set(reterr, ERR_NOT_FOUND, "image %s not found: see keelson image list", ref->canonical);
@@ -352,7 +340,9 @@ int image_node_may_remove(struct image_node *n, const struct image_ref *ref, str
 
 static int ctr_remove_one(struct image_node *n, const char *name, struct err *reterr)
 {
-    return ctr_run(n, (const char *[]){[CTR_WORDS] = "images", "remove", "--sync", name, NULL}, NULL, reterr);
+    const char *argv[] = {"ctr",    "--address", n->endpoint, "--namespace", "k8s.io",
+                          "images", "remove",    "--sync",    name,          NULL};
+    return host_program_run(argv, NULL, reterr);
 }
 
 /* containerd frees an image once its id and its references by digest are gone, too. */

@@ -1,5 +1,5 @@
 /* Access to a node's images for `nodeagent image` (image_command.c), while the agent runs. The images are in the
- * agent's layouts, or in containerd, which is called through ctr. All calls block. */
+ * agent's layouts, or in containerd, which ctr changes. All calls block. */
 #ifndef NODEAGENT_RUNTIME_IMAGE_NODE_H
 #define NODEAGENT_RUNTIME_IMAGE_NODE_H
 
@@ -33,9 +33,17 @@ struct image_use {
     struct image_use *next;
 };
 
-/* The caller sets the first three fields and zeroes the rest. */
+enum image_listing {
+    IMAGE_LIST_NAMES,      /* [{"name", "target": {"digest"}}] */
+    IMAGE_LIST_SIZES,      /* [{"id", "size"}] */
+    IMAGE_LIST_CONTAINERS, /* [{"id", "image"}] */
+};
+
+/* The caller sets the first four fields and zeroes the rest. */
 struct image_node {
     const char *name, *root, *architecture;
+    int (*list)(struct image_node *n, enum image_listing listing, struct json **ret,
+                struct err *reterr); /* containerd */
 
     struct arena arena;
     struct json_doc *doc;
