@@ -69,6 +69,12 @@ until_true 10 "another port of the pool's address is rejected" is_rejected "[$si
 until_output 10 "the Service still responds" "keelson demo" curl -gsf -m 1 "http://[$six:1:0]/"
 kill "${helpers[-1]}"
 
+step "a master without pods leaves the tunnel's port to another network"
+expect "its guard" 'kube-locked-tunnels' "$(on 1 nft list tables)"
+host 1 config show | sed 's/^podNetwork:.*/podNetwork: none/' >"$work/none.yaml"
+out=$(host 1 config apply "$work/none.yaml" 2>&1) || fail "apply: $out"
+refuse_output "its guard and its device" 'tunnels|keelson-vxlan' on 1 sh -c 'nft list tables; ip -o link'
+
 step "leaving removes addresses, devices and rules"
 for i in 3 2 1; do
     out=$(host "$i" down --break-quorum 2>&1) || fail "down: $out"

@@ -230,16 +230,22 @@ static void pod_bridge_remove(void)
     (void)host_run(NULL, "ip", "link", "del", "cni0", NULL);
 }
 
+void host_netproxy_clean_up(const struct cluster *c)
+{
+    SCOPED_TEXT char *proxy = mem_printf("%s/netproxy", c->programs);
+    char dns[IP_TEXT_MAX];
+    (void)host_run(NULL, proxy, "--cleanup", c->service_cidr[0] == '\0' ? NULL : "--dns-address", /* NULL ends the list */
+                   plan_service_address(c, SERVICE_DNS, dns), NULL); /* absent is as good */
+}
+
 /* An installed host's network is its own, and other programs use it. A bridge that kept its address would be in the way
  * of the next cluster's pods. */
 static void host_network_leave(const struct cluster *c)
 {
     SCOPED(buf_release) struct buf text = {0};
     struct slice pods = slice_str(c->host.pod_cidr);
-    SCOPED_TEXT char *proxy = mem_printf("%s/netproxy", c->programs), *first = mem_slice_dup(slice_cut(&pods, ','));
-    char dns[IP_TEXT_MAX];
-    (void)host_run(NULL, proxy, "--cleanup", c->service_cidr[0] == '\0' ? NULL : "--dns-address", /* NULL ends the list */
-                   plan_service_address(c, SERVICE_DNS, dns), NULL); /* absent is as good */
+    SCOPED_TEXT char *first = mem_slice_dup(slice_cut(&pods, ','));
+    host_netproxy_clean_up(c);
     if (first[0] != '\0' &&
         host_output(&text, NULL, "ip", "-o", "addr", "show", "dev", "cni0", "to", first, NULL) == 0 && text.size > 0)
         pod_bridge_remove();

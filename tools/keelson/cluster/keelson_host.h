@@ -14,6 +14,7 @@ enum process_state { PROCESS_STOPPED, PROCESS_RUNNING, PROCESS_DIED };
 int host_run(struct err *reterr, const char *program, ...);
 int host_output(struct buf *out, struct err *reterr, const char *program, ...);
 int host_run_argv(struct buf *out, struct err *reterr, char *const *argv); /* `out` may be NULL */
+void host_netproxy_clean_up(const struct cluster *c); /* removes its rules, routes and tunnels from this host */
 int random_bytes(void *ret, size_t size, struct err *reterr);
 
 void loopback_raise(void); /* the interface is down in a new network namespace */

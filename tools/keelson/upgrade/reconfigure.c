@@ -159,6 +159,8 @@ static int restart(const struct cluster *from, const struct cluster *to, const s
         rv = unit_stop(p->name, reterr);
     else if (old != NULL)
         rv = process_end(from, old, p->name, reterr);
+    if (rv == 0 && m == NULL && strcmp(p->name, "netproxy") == 0) /* its guard would drop another network's VXLAN */
+        host_netproxy_clean_up(from);
 
     if (rv == 0 && m != NULL)
         rv = process_start(to, m, &plan, reterr);
