@@ -296,6 +296,15 @@ int api_get(struct api *a, const char *path, struct json_doc *d, struct json **r
     return api_result(status, why);
 }
 
+int api_find(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *why)
+{
+    const int rv = api_get(a, path, d, ret, why);
+    if (rv != ERR_NOT_FOUND)
+        return rv;
+    *ret = NULL;
+    return 0;
+}
+
 int api_send(struct api *a, const char *method, const char *path, const struct json *body, struct err *why)
 {
     SCOPED_DOC struct json_doc *d = json_doc_new();

@@ -47,23 +47,13 @@ static int list_into(struct api *api, const char *prefix, const char *resource, 
     return rv;
 }
 
-/* `*ret` is NULL if there is no such object. */
-static int get_if_present(struct api *api, const char *path, struct json_doc *d, struct json **ret, struct err *reterr)
-{
-    const int status = api_request(api, "GET", path, NULL, d, ret, reterr);
-    if (status != 404)
-        return api_result(status, reterr);
-    *ret = NULL;
-    return 0;
-}
-
 static int list_gateway_kind(struct api *api, const char *resource, struct json_doc *d, struct json *lists,
                              struct err *reterr)
 {
     SCOPED_TEXT char *path =
         kube_path("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/%s." GATEWAY_GROUP, resource);
     struct json *definition = NULL;
-    const int rv = get_if_present(api, path, d, &definition, reterr);
+    const int rv = api_find(api, path, d, &definition, reterr);
     if (rv != 0 || gateway_served_version(definition).size == 0)
         return rv;
 
@@ -72,7 +62,7 @@ static int list_gateway_kind(struct api *api, const char *resource, struct json_
     return list_into(api, prefix, resource, d, lists, reterr);
 }
 
-static int find_lost_hosts(struct api *api, struct buf *out, struct err *reterr)
+static int find_lost_hosts(struct api *api, const struct json *classes, struct buf *out, struct err *reterr)
 {
     SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *lists = json_new_object(d), *record = NULL;
@@ -80,24 +70,24 @@ static int find_lost_hosts(struct api *api, struct buf *out, struct err *reterr)
     if (rv != 0 || json_size(json_get(lists, "ingresses")) == 0)
         return rv;
 
-    rv = list_into(api, NETWORKING, "ingressclasses", d, lists, reterr);
+    json_set(d, lists, "ingressclasses", json_copy(d, classes));
     for (size_t k = 0; rv == 0 && k < GATEWAY_KINDS; k++)
         rv = list_gateway_kind(api, gateway_names[k].resource, d, lists, reterr);
     if (rv == 0)
         rv = list_into(api, "/api/v1/", "namespaces", d, lists, reterr);
     if (rv == 0)
-        rv = get_if_present(api, CLAIMS_COLLECTION "/" INGRESS_CLAIMS_NAME, d, &record, reterr);
+        rv = api_find(api, CLAIMS_COLLECTION "/" INGRESS_CLAIMS_NAME, d, &record, reterr);
     if (rv == 0)
         review_ingresses(lists, record, out);
     return rv;
 }
 
 /* Later releases isolate the hosts whatever the classes say, so there nothing is lost any more. */
-static int find_shared_hosts(struct api *api, struct buf *out, struct err *reterr)
+static int find_shared_hosts(struct api *api, const struct json *classes, struct buf *out, struct err *reterr)
 {
     SCOPED(buf_release) struct buf lines = {}, metrics = {};
     char release[64];
-    int rv = find_lost_hosts(api, &lines, reterr);
+    int rv = find_lost_hosts(api, classes, &lines, reterr);
     if (lines.size == 0)
         return rv;
 
@@ -112,19 +102,15 @@ static int find_shared_hosts(struct api *api, struct buf *out, struct err *reter
 /* --- the class nginx --- */
 
 /* The ingress closes for only some keys, and finds the ConfigMap only under its usual name. */
-static int find_global_guard(struct api *api, struct buf *out, struct err *reterr)
+static void find_global_guard(struct api *api, const struct json *classes, struct buf *out)
 {
-    SCOPED_DOC struct json_doc *d = json_doc_new();
-    struct json *classes = NULL;
     struct err why;
     bool is_served = false;
-    const int rv = list(api, NETWORKING "ingressclasses", d, &classes, reterr);
     for (struct json_iterator i = json_iterate(classes); json_next(&i);)
         is_served |= model_is_nginx_class(i.value);
 
-    if (rv == 0 && is_served && nginx_refuse_global_guards(api, &why) != 0)
+    if (is_served && nginx_refuse_global_guards(api, &why) != 0)
         buf_printf(out, "%s\n", why.message);
-    return rv;
 }
 
 /* --- egress policies --- */
@@ -210,13 +196,15 @@ int review_defaults(const struct cluster *c, const struct config *chosen, struct
     SCOPED_DOC struct json_doc *d = json_doc_new();
     SCOPED(buf_release) struct buf unchosen = {};
     struct cluster_settings published = {};
-    int rv = find_shared_hosts(api, out, reterr);
+    struct json *classes = NULL;
+    int rv = list(api, NETWORKING "ingressclasses", d, &classes, reterr);
     if (rv == 0)
-        rv = find_global_guard(api, out, reterr);
+        rv = find_shared_hosts(api, classes, out, reterr);
     if (rv == 0)
         rv = review_unchosen(c, chosen, &unchosen, reterr);
     if (rv != 0)
         return rv;
+    find_global_guard(api, classes, out);
 
     const bool may_cover = !c->disable_network_policy && list_has(unchosen.data, SLICE("policiesCoverNode")),
                may_copy = c->backup_command[0] != '\0' && list_has(unchosen.data, SLICE("archive.copy"));
