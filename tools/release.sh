@@ -39,6 +39,7 @@ for architecture in "${architectures[@]}"; do
         needs=optimized options=(CONFIG=optimized "PROFILE=$profile")
     fi
     tools/deps.sh "$needs"
+    rm -f "$(tools/deps_sysroot.sh "$architecture-haproxy")/stamp" # the carried HAProxy gets Debian's latest fixes
     MAKEFLAGS='' make -C "$work/source" -j"$(nproc)" --no-print-directory ARCH="$architecture" "${options[@]}" EXTRA_CFLAGS="-fdebug-prefix-map=$work/source=." deb dist
     name=keelson-$version-linux-$architecture
     mv "$work/source/build/$name.tar.gz" "$work/source/build"/keelson_*_"$architecture.deb" "$work/out"
