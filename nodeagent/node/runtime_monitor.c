@@ -28,7 +28,7 @@ struct runtime_monitor {
     bool is_suspect; /* the next check includes the test container */
     unsigned failures;
     char version[96], problem[ERR_MESSAGE_MAX]; /* "": none */
-    char failure[ERR_MESSAGE_MAX];              /* of the current check */
+    char failure[ERR_MESSAGE_MAX];              /* why the current check has failed */
     void (*stopped)(void *arg);
 };
 
