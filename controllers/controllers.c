@@ -42,6 +42,7 @@ static void *new_runtime(struct controllers *c, bool stands_by)
 static void *start(void *arg) { return new_runtime(arg, false); }
 static void *stand_by(void *arg) { return new_runtime(arg, true); }
 static void promote(void *session, uint64_t version) { controller_runtime_promote(((struct controllers *)session)->runtime, version); }
+static void pause_runtime(void *session, bool is_paused) { controller_runtime_pause(((struct controllers *)session)->runtime, is_paused); }
 
 static void close_runtime(void *session, void (*closed)(void *arg), void *arg)
 {
@@ -78,6 +79,7 @@ struct controllers *controllers_new(struct env *env, const struct controllers_op
         .start = start,
         .stand_by = stand_by,
         .promote = promote,
+        .pause = pause_runtime,
         .close = close_runtime,
         .arg = c,
     };

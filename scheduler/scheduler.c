@@ -31,6 +31,7 @@ static void *stand_by(void *arg)
 }
 
 static void promote(void *arg, uint64_t version) { scheduler_session_promote(((struct scheduler *)arg)->session, version); }
+static void pause_session(void *arg, bool is_paused) { scheduler_session_pause(((struct scheduler *)arg)->session, is_paused); }
 
 static void close_session(void *arg, void (*closed)(void *arg), void *closed_arg)
 {
@@ -56,6 +57,7 @@ struct scheduler *scheduler_new(struct env *env, const struct scheduler_options 
         .start = start,
         .stand_by = stand_by,
         .promote = promote,
+        .pause = pause_session,
         .close = close_session,
         .arg = s,
     };

@@ -162,7 +162,7 @@ struct controller_runtime {
     struct poll *polls[RESOURCES_MAX];         /* of those that are not watched */
     struct watched watched[RESOURCES_MAX];
     struct runner runners[ARRAY_LEN(controllers_table)];
-    bool leads;
+    bool leads, is_paused;
     uint64_t term_version; /* a cache is usable when it has reached it */
     bool postpones;        /* it stands by, or was just promoted: changes go into `recent`, and no look begins */
     struct recent recent;
@@ -577,13 +577,18 @@ static void tick(struct timer *t)
     loop_timer_start(&r->env->loop, t, beat_delay_ms(&r->env->clock, CONTROLLER_TICK_MS, 0));
 }
 
+static void update_pause(struct runner *runner)
+{
+    workqueue_pause(runner->queue, runner->runtime->is_paused || runner->runtime->replacing > 0 || !runner->started);
+}
+
 static void start_runner(struct runner *runner)
 {
     struct controller_runtime *r = runner->runtime;
     size_t started = 0;
     runner->started = true;
     runner->recent_at = r->recent.end;
-    workqueue_pause(runner->queue, r->replacing > 0);
+    update_pause(runner);
     begin_look(runner);
     for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++)
         started += r->runners[i].started;
@@ -637,7 +642,7 @@ static void replacing(void *arg, bool begins)
     struct controller_runtime *r = ((const struct watched *)arg)->runtime;
     r->replacing = begins ? r->replacing + 1 : r->replacing - 1;
     for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++)
-        workqueue_pause(r->runners[i].queue, r->replacing > 0 || !r->runners[i].started);
+        update_pause(&r->runners[i]);
 }
 
 /* --- keys → plans --- */
@@ -1065,6 +1070,14 @@ void controller_runtime_promote(struct controller_runtime *r, uint64_t version)
 {
     begin_term(r, version);
     loop_timer_start(&r->env->loop, &r->resync, FIRST_LOOK_MS);
+}
+
+void controller_runtime_pause(struct controller_runtime *r, bool is_paused)
+{
+    r->is_paused = is_paused;
+    r->timeline.term_us = (int64_t)clock_monotonic_ms(&r->env->clock) * 1000; /* nodes could not write either */
+    for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++)
+        update_pause(&r->runners[i]);
 }
 
 struct controller_runtime *controller_runtime_new(struct env *env, const struct controller_runtime_options *o)

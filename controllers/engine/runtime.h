@@ -35,6 +35,7 @@ const struct controller *controller_at(size_t index); /* of the table; NULL past
 struct controller_runtime *controller_runtime_new(struct env *env, const struct controller_runtime_options *o);
 /* Each controller starts when its caches have every change up to `version`. */
 void controller_runtime_promote(struct controller_runtime *r, uint64_t version);
+void controller_runtime_pause(struct controller_runtime *r, bool is_paused); /* no reconcile begins meanwhile */
 void controller_runtime_trust(struct controller_runtime *r, struct slice root_ca); /* and looks at every object again */
 /* Appends a line for each key for which a resync would write something or set a timer, although no change has queued it. That is
  * a fault in a controller's watches. It changes nothing, and takes as long as a resync: the simulations call it. */

@@ -48,7 +48,7 @@ struct scheduler_session {
     struct timer wake, flush;
     uint64_t quiet_until_ms; /* for warn_of_overrun */
     uint64_t woken_ms;
-    bool leads, has_begun; /* has_begun: its caches have been ready in this term */
+    bool leads, is_paused, has_begun; /* has_begun: its caches have been ready in this term */
     uint64_t term_version; /* the caches must have reached it before the first decision */
     size_t informers_open;
     size_t replacing; /* caches that hold a part of a new list */
@@ -685,7 +685,7 @@ static void synced(void *arg)
     s->backlog.devices |= served;
     s->backlog.nodes |= served;
     wake_soon(s);
-    workqueue_pause(s->queue, s->replacing > 0);
+    workqueue_pause(s->queue, s->is_paused || s->replacing > 0);
 }
 
 static void replacing(void *arg, bool begins)
@@ -809,6 +809,13 @@ void scheduler_session_promote(struct scheduler_session *s, uint64_t version)
     s->term_version = version;
     for (size_t i = 0; i < INFORMERS; i++)
         informer_catch_up(s->informers[i], version, synced);
+}
+
+void scheduler_session_pause(struct scheduler_session *s, bool is_paused)
+{
+    s->is_paused = is_paused;
+    workqueue_pause(s->queue, true);
+    synced(s);
 }
 
 struct scheduler_session *scheduler_session_new(struct env *env, struct kube_client *client,

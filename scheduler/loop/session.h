@@ -18,6 +18,7 @@ struct scheduler_session *scheduler_session_new_standby(struct env *env, struct 
                                                         const struct scheduler_config *config);
 /* Scheduling starts when all caches have every change up to `version`. */
 void scheduler_session_promote(struct scheduler_session *s, uint64_t version);
+void scheduler_session_pause(struct scheduler_session *s, bool is_paused); /* no cycle begins meanwhile */
 void scheduler_session_metrics(const struct scheduler_session *s, struct buf *out);
 void scheduler_session_close(struct scheduler_session *s, void (*closed)(void *arg), void *arg);
 

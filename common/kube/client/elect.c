@@ -25,9 +25,14 @@
 #define LOST_READS_PER_DOUBLING 6
 #define HEAD_START_MS 1000 /* of the standby over the other candidates, for the Lease and for its own place */
 #define PERIOD_FACTOR_MAX 4  /* slow renewals still reach a standby that knows only quick writes in time */
+#define OVERDUE_MS_MAX 20000 /* for which a holder waits to learn whether the Lease is still its own */
 #define BLIND_MS_MAX 20000 /* longer than informers need to move to another server */
 
-/*  looking ──▶ holding (renews every retry_ms) ──▶ looking, when renewals failed for renew_ms or the term is over
+/*  looking ──▶ holding (renews every retry_ms) ──▶ looking, when the term is over
+ *                  ▲└──▶ overdue, when renewals failed for renew_ms ──▶ looking, also after OVERDUE_MS_MAX
+ *                  └────────┘ a renewal succeeds
+ *
+ * Slow writes delay a successor too. So an overdue holder only pauses, and keeps its term if its renewal comes first.
  *
  * A term is one holder and one acquireTime. Another process may have led between two terms, so each has its own
  * `started` and `stopped`.
@@ -47,6 +52,7 @@ struct elector {
     struct elector_options options;
     char *path, *cached_path, *collection, *identity;
     bool leads, stands_by, busy;
+    bool is_overdue;      /* only while it leads */
     bool hurries;         /* the Lease has changed during the call in flight, so the next look follows at once */
     bool is_last_resort;  /* its host has been cut off since before it acquired the Lease */
     bool is_named;        /* the record names us as the standby */
@@ -131,6 +137,7 @@ static void set_leading(struct elector *e, bool leads)
     if (e->leads == leads)
         return;
     e->leads = leads;
+    e->is_overdue = false;
     log_info(e->env->log, leads ? "leading" : "no longer leading", "lease=%s/%s identity=%s", e->options.namespace,
              e->options.name, e->identity);
     e->sighted_ms = clock_monotonic_ms(&e->env->clock);
@@ -206,11 +213,21 @@ static void call_ended(struct elector *e, struct adaptive_timeout *p, int status
         e->roll_call_end_ms = MAX(e->roll_call_end_ms, e->roll_call_ms + ROLL_CALL_REQUESTS * took_ms);
 }
 
+static void set_overdue(struct elector *e, bool is_overdue)
+{
+    e->is_overdue = is_overdue;
+    log_info(e->env->log, is_overdue ? "pausing until the Lease is renewed" : "resuming with the renewed Lease", "lease=%s/%s",
+             e->options.namespace, e->options.name);
+    e->options.overdue(e->options.arg, is_overdue);
+}
+
 static void set_deadline(struct elector *e, uint64_t deadline_ms)
 {
     const uint64_t now = clock_monotonic_ms(&e->env->clock);
     e->deadline_ms = deadline_ms;
-    loop_timer_start(&e->env->loop, &e->deadline, MAX(deadline_ms, now) - now);
+    if (e->is_overdue && deadline_ms > now)
+        set_overdue(e, false);
+    loop_timer_start(&e->env->loop, &e->deadline, MAX(deadline_ms + (e->is_overdue ? OVERDUE_MS_MAX : 0), now) - now);
 }
 
 static uint64_t deadline_of_sent(const struct elector *e) { return e->sent_ms + (uint64_t)e->options.renew_ms * e->sent_factor; }
@@ -237,7 +254,16 @@ static void hold(struct elector *e, struct slice lease)
 }
 
 /* Another one may take the lease soon: stop acting before it does, whatever a call under way is doing. */
-static void too_late(struct timer *t) { set_leading(container_of(t, struct elector, deadline), false); }
+static void too_late(struct timer *t)
+{
+    struct elector *e = container_of(t, struct elector, deadline);
+    if (!e->leads || e->is_overdue || e->options.overdue == NULL) {
+        set_leading(e, false);
+        return;
+    }
+    loop_timer_start(&e->env->loop, t, OVERDUE_MS_MAX);
+    set_overdue(e, true);
+}
 
 static void written(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
@@ -715,6 +741,7 @@ struct elector *elector_new(struct kube_client *c, const struct elector_options 
 uint64_t elector_deadline_ms(const struct elector *e) { return e->deadline_ms; }
 
 bool elector_leads(const struct elector *e) { return e->leads; }
+bool elector_is_overdue(const struct elector *e) { return e->is_overdue; }
 bool elector_stands_by(const struct elector *e) { return e->stands_by; }
 uint64_t elector_term_version(const struct elector *e) { return e->term_version; }
 

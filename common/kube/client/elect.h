@@ -17,12 +17,16 @@ struct elector_options {
     /* This candidate becomes, or ceases to be, the one warm standby (common/kube/standby.h). A standby that wins gets
      * `started` first. NULL: this Lease has no standby. */
     void (*standing_by)(void *arg, bool stands_by);
+    /* The deadline has passed, and another may lead by now: begin nothing until this is called with false. `stopped`
+     * follows if the term turns out to be over. NULL: the term ends at the deadline. */
+    void (*overdue)(void *arg, bool is_overdue);
     void *arg;
 };
 
 struct elector *elector_new(struct kube_client *c, const struct elector_options *o);
 bool elector_leads(const struct elector *e);
 uint64_t elector_deadline_ms(const struct elector *e); /* monotonic: it stops leading then, unless it renews */
+bool elector_is_overdue(const struct elector *e);
 bool elector_stands_by(const struct elector *e);
 /* The resourceVersion of the write that began the current term. Every fenced write of an earlier term has a lower one. */
 uint64_t elector_term_version(const struct elector *e);

@@ -27,6 +27,8 @@ static void begin(struct leader *l)
 {
     TRANSITION(l->state, FROM(LEADER_WAITING), LEADER_LEADING);
     l->session = l->options.start(l->options.arg);
+    if (elector_is_overdue(l->elector))
+        l->options.pause(l->session, true);
 }
 
 static void stand_by(struct leader *l)
@@ -72,6 +74,13 @@ static void lost(void *arg)
         end(l);
 }
 
+static void overdue(void *arg, bool is_overdue)
+{
+    struct leader *l = arg;
+    if (l->state == LEADER_LEADING)
+        l->options.pause(l->session, is_overdue);
+}
+
 static void standing_by(void *arg, bool stands_by)
 {
     struct leader *l = arg;
@@ -95,13 +104,14 @@ struct leader *leader_new(struct kube_client *client, const struct leader_option
         .started = won,
         .stopped = lost,
         .standing_by = o->stand_by != NULL ? standing_by : NULL,
+        .overdue = o->pause != NULL ? overdue : NULL,
         .arg = l,
     };
     l->elector = elector_new(client, &lease);
     return l;
 }
 
-bool leader_leads(const struct leader *l) { return l->state == LEADER_LEADING; }
+bool leader_leads(const struct leader *l) { return l->state == LEADER_LEADING && !elector_is_overdue(l->elector); }
 
 uint64_t leader_deadline_ms(const struct leader *l) { return elector_deadline_ms(l->elector); }
 

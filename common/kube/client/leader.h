@@ -16,12 +16,13 @@ struct leader_options {
     void *(*stand_by)(void *arg); /* starts a session that only fills its caches; NULL: no candidate does */
     /* That session may act once its caches have every change up to `version`. */
     void (*promote)(void *session, uint64_t version);
+    void (*pause)(void *session, bool is_paused); /* as elector_options.overdue; NULL: the session is closed instead */
     void (*close)(void *session, void (*closed)(void *arg), void *arg);
     void *arg;
 };
 
 struct leader *leader_new(struct kube_client *client, const struct leader_options *o);
-bool leader_leads(const struct leader *l);
+bool leader_leads(const struct leader *l); /* false while its session is paused */
 uint64_t leader_deadline_ms(const struct leader *l); /* as elector_deadline_ms; only while it leads */
 void leader_metrics(const struct leader *l, struct buf *out); /* appends Prometheus text */
 void leader_close(struct leader *l, void (*closed)(void *arg), void *arg);

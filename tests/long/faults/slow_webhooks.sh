@@ -61,7 +61,7 @@ check_pods() {
 }
 
 # A late renewal can resume the same term, so the Lease itself may not show a loss.
-has_lost_lease() { grep 'no longer leading' "$CLUSTER_DIR/logs/master-1.scheduler.log"; }
+has_lost_lease() { grep 'no longer leading\|pausing until the Lease' "$CLUSTER_DIR/logs/master-1.scheduler.log"; }
 all_reported() { [ "$(kubectl get --raw /api/v1/namespaces/slow/pods | grep -o '"Unschedulable"' | wc -l)" = 150 ]; }
 reported_or_lost() { has_lost_lease || all_reported; }
 

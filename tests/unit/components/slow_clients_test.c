@@ -36,7 +36,8 @@ static struct world {
     struct kube_call call;
     int status;
     struct elector *electors[3]; /* the third has the client of both endpoints */
-    unsigned leaders, terms;
+    unsigned leaders, terms;     /* an overdue one is no leader */
+    bool is_overdue[3];
     bool may_overlap; /* fencing alone stops the former leader */
     struct shared_objects objects;
     struct map services;
@@ -179,18 +180,22 @@ static void connects_get_more_time_until_one_is_quick(void **state)
 
 /* --- leaders --- */
 
-static void on_started(void *arg)
+static void on_overdue(void *is_overdue, bool is)
 {
-    (void)arg;
-    w.terms++;
-    assert_in_range(++w.leaders, 1, w.may_overlap ? 2 : 1);
+    *(bool *)is_overdue = is;
+    if (is)
+        w.leaders--;
+    else
+        assert_in_range(++w.leaders, 1, w.may_overlap ? 2 : 1);
 }
 
-static void on_stopped(void *arg)
+static void on_started(void *is_overdue)
 {
-    (void)arg;
-    w.leaders--;
+    w.terms++;
+    on_overdue(is_overdue, false);
 }
+
+static void on_stopped(void *is_overdue) { w.leaders -= !*(bool *)is_overdue; }
 
 static void on_standing_by(void *arg, bool stands_by) { (void)arg, (void)stands_by; }
 
@@ -204,7 +209,9 @@ static void start_elector(size_t i)
                                       .retry_ms = 1500,
                                       .started = on_started,
                                       .stopped = on_stopped,
-                                      .standing_by = on_standing_by};
+                                      .standing_by = on_standing_by,
+                                      .overdue = on_overdue,
+                                      .arg = &w.is_overdue[i]};
     w.electors[i] = elector_new(i < 2 ? w.clients[i] : w.client, &o);
 }
 
@@ -236,14 +243,41 @@ static void a_lease_follows_the_speed_of_writes(void **state)
     assert_int_equal(lease_seconds(), 5);
 }
 
+/* Kubernetes' leaders give up a write after five seconds. */
 static void a_leader_survives_a_sudden_slowdown(void **state)
 {
     (void)state;
     start_electors();
-    w.sim.http.write_ms = 3500;
-    run(60000);
-    assert_int_equal(w.terms, 1);
+    for (unsigned ms = 2000; ms <= 5000; ms += 125) {
+        w.sim.http.write_ms = ms;
+        run(60000);
+        w.sim.http.write_ms = 0;
+        run(30000 + ms % 1500);
+        if (w.terms != 1 || lease_seconds() != 5)
+            fail_msg("%u terms after writes of %u ms", w.terms, ms);
+    }
     assert_true(elector_leads(w.electors[0]));
+}
+
+/* They also survive ten seconds without a response. */
+static void an_overdue_leader_resumes_its_term(void **state)
+{
+    (void)state;
+    start_elector(0);
+    run(5000);
+    w.sim.http.frozen = A;
+    run(10000);
+    assert_int_equal(w.leaders, 0);
+
+    w.sim.http.frozen = NULL;
+    run(10000);
+    assert_int_equal(w.leaders, 1);
+    assert_int_equal(w.terms, 1);
+
+    w.sim.http.frozen = A;
+    run(70000);
+    assert_false(elector_leads(w.electors[0]));
+    w.sim.http.frozen = NULL;
 }
 
 static void a_changed_annotation_costs_a_renewal_no_second_write(void **state)
@@ -966,6 +1000,7 @@ int main(void)
         CASE(connects_get_more_time_until_one_is_quick),
         CASE(a_lease_follows_the_speed_of_writes),
         CASE(a_leader_survives_a_sudden_slowdown),
+        CASE(an_overdue_leader_resumes_its_term),
         CASE(a_changed_annotation_costs_a_renewal_no_second_write),
         CASE(a_new_standby_leaves_an_overdue_renewal_alone),
         CASE(distant_masters_get_a_longer_lease),

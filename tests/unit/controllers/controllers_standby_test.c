@@ -331,6 +331,25 @@ static void an_older_api_server_costs_a_list(void **state)
     assert_takes_over_within(w, standby, 2000);
 }
 
+static void a_leader_that_nobody_has_replaced_continues_with_its_caches(void **state)
+{
+    struct world *w = *state;
+    struct candidate *leader = the_one(w, leads);
+    for (struct candidate *c = w->candidates; c < w->candidates + CANDIDATES; c++)
+        if (c != leader)
+            stop(w, c);
+
+    leader->condition = CUT_OFF;
+    run(w, 8000);
+    assert_false(leads(leader));
+
+    leader->condition = HEALTHY;
+    create_set(w);
+    run(w, 10000);
+    assert_int_equal(count_pods(w), 3);
+    assert_int_equal(leader->pod_lists, 1);
+}
+
 static void a_false_alarm_changes_no_role(void **state)
 {
     struct world *w = *state;
@@ -414,6 +433,7 @@ int main(void)
         CASE(the_standby_follows_a_lost_host_within_five_seconds),
         CASE(a_restarted_leader_yields_to_the_standby),
         CASE(an_older_api_server_costs_a_list),
+        CASE(a_leader_that_nobody_has_replaced_continues_with_its_caches),
         CASE(a_false_alarm_changes_no_role),
         CASE(a_dead_standby_is_replaced),
         CASE(a_standby_whose_host_is_lost_is_replaced),
