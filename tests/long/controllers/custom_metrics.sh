@@ -96,4 +96,24 @@ until_output 60 "the custom resource" '^2$' get herd/herd .spec.replicas
 until_output 60 "the failed metric might need more" '^FailedGetExternalMetric 33[34]m$' \
     kubectl get hpa object -o 'jsonpath={.status.conditions[?(@.type=="ScalingActive")].reason} {.status.currentMetrics[1].object.current.averageValue}'
 expect "so its replicas stay" '^3$' "$(get statefulset/object .spec.replicas)"
+
+step "to zero and back"
+series v1beta2 0 1 0
+kubectl patch hpa herd -p '{"spec":{"minReplicas":0}}' >/dev/null || fail "minReplicas"
+until_output 60 "no load" '^0$' get herd/herd .spec.replicas
+expect "the condition" '^True$' "$(get hpa/herd '.status.conditions[?(@.type=="ScaledToZero")].status')"
+kubectl scale statefulset object --replicas=0 >/dev/null || fail "scale"
+series v1beta2 0 90 15
+until_output 60 "new load" '^3$' get herd/herd .spec.replicas
+until_output 60 "a user's zero" ScalingDisabled get hpa/object .status.conditions
+expect "stays" '^0$' "$(get statefulset/object .spec.replicas)"
+
+step "a changed autoscaler does not wait for its period"
+began=$SECONDS
+for least in 2 3 4 5; do
+    kubectl patch hpa pods -p "{\"spec\":{\"minReplicas\":$least}}" >/dev/null || fail "minReplicas"
+    until_output 60 "$least replicas" "^$least\$" get statefulset/pods .spec.replicas
+done
+((SECONDS - began < 30)) || fail "four changes took $((SECONDS - began)) s"
+until_output 10 "the generation" '^5$' get hpa/pods .status.observedGeneration
 echo "custom_metrics: ok"
