@@ -19,7 +19,7 @@ add_failure() { printf 'failed\t%s\t%s\n' "$1" "$2" >>"$results/verdicts"; }
 
 # Succeeds if all conformance tests have passed, and failing.txt lists every other failure.
 report() { # ginkgo's exit code, groups
-    local missing name count excused unlisted expected=${CONFORMANCE_TESTS:-446}
+    local missing name count excused unlisted expected=${CONFORMANCE_TESTS:-462}
     verdicts >"$results/verdicts" || fail "the suite wrote no report: $(tail -n 20 "$results/output")"
     # Failed tests explain the code 1, and no other.
     [ "$1" = 0 ] || { [ "$1" = 1 ] && [ -n "$(failed_names)" ]; } || add_failure ginkgo "it exited with $1"
