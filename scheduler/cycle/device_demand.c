@@ -130,8 +130,8 @@ static bool round_into_range(const struct json *range, struct quantity *q)
     if (quantity_of(json_get(range, "min"), &least) && q->nano < least.nano)
         *q = least;
     else if (quantity_of(json_get(range, "step"), &step) && step.nano > 0)
-        *q = (struct quantity){least.nano + (q->nano - least.nano + step.nano - 1) / step.nano * step.nano,
-                               QUANTITY_BINARY};
+        *q =
+            (struct quantity){least.nano + (q->nano - least.nano + step.nano - 1) / step.nano * step.nano, step.format};
     return !quantity_of(json_get(range, "max"), &most) || q->nano <= most.nano;
 }
 

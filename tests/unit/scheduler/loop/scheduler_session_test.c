@@ -945,6 +945,18 @@ static void devices_are_allocated_while_rules_are_not_served(void **state)
     stop(&w);
 }
 
+static void a_rounded_share_has_the_format_of_its_step(void **state)
+{
+    struct world w;
+    begin_devices(&w, state, "");
+    add_slice(w.f, "s", "p", 1,
+              "'nodeName':'n1','devices':[{'name':'d','allowMultipleAllocations':true,'capacity':{'rate':{'value':'8G',"
+              "'requestPolicy':{'default':'1G','validRange':{'min':'1G','step':'1G'}}}}}]");
+    add_user(w.f, "a", WANTS(",'capacity':{'requests':{'rate':'1500M'}}"));
+    assert_has(w.f, CLAIM("a"), "'consumedCapacity':{'rate':'2G'}");
+    stop(&w);
+}
+
 static void all_includes_a_device_that_is_full(void **state)
 {
 #define SHARED(name, rate)                                                                                             \
@@ -1571,6 +1583,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_rule_taints_the_devices_that_it_selects, setup, teardown),
         cmocka_unit_test_setup_teardown(devices_are_allocated_while_rules_are_not_served, setup, teardown),
         cmocka_unit_test_setup_teardown(all_includes_a_device_that_is_full, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_rounded_share_has_the_format_of_its_step, setup, teardown),
         cmocka_unit_test_setup_teardown(a_tainted_device_needs_a_toleration, setup, teardown),
         cmocka_unit_test_setup_teardown(a_device_that_does_not_become_ready_is_given_back, setup, teardown),
         cmocka_unit_test_setup_teardown(a_claim_has_at_most_256_consumers, setup, teardown),
