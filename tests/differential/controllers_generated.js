@@ -31,6 +31,8 @@ const workloads = {
   StatefulSet: pick => {
     const retention = () => ({ persistentVolumeClaimRetentionPolicy: { whenDeleted: pick('Retain', 'Delete'), whenScaled: pick('Retain', 'Delete') } });
     const podManagementPolicy = pick('OrderedReady', 'Parallel');
+    // keelson stores no default of it for a parallel set.
+    const maxUnavailable = podManagementPolicy === 'Parallel' ? pick(1, 1, 2, '50%') : pick(undefined, undefined, 2);
     const claims = pick(true, false);
     // Without the hold, it is a race on both sides whether the controller sees the terminating claim, and warns.
     const disk = ['PersistentVolumeClaim', 'data-w-0'];
@@ -40,7 +42,12 @@ const workloads = {
         replicas: pick(1, 2, 3),
         podManagementPolicy,
         revisionHistoryLimit: pick(0, 10),
-        updateStrategy: pick({}, {}, { type: 'OnDelete' }, { type: 'RollingUpdate', rollingUpdate: { partition: 1 } }),
+        updateStrategy: pick(
+          { rollingUpdate: { maxUnavailable } },
+          { rollingUpdate: { maxUnavailable } },
+          { type: 'OnDelete' },
+          { type: 'RollingUpdate', rollingUpdate: { maxUnavailable, partition: 1 } },
+        ),
         ...(claims && { volumeClaimTemplates: s.volumeClaimTemplates, ...retention() }),
       },
       limited: podManagementPolicy === 'OrderedReady',

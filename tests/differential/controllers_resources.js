@@ -21,7 +21,11 @@ const ephemeral = { volumes: [{ name: 'v', ephemeral: { volumeClaimTemplate: { s
 const scalesNothing = { spec: { scaleTargetRef: { apiVersion: 'apps/v1', kind: 'Deployment', name: 'none' }, maxReplicas: 1 } };
 
 const parallel = (rollingUpdate, replicas = 4) =>
-  s.workload('StatefulSet', { replicas, podManagementPolicy: 'Parallel', updateStrategy: { type: 'RollingUpdate', rollingUpdate } });
+  s.workload('StatefulSet', {
+    replicas,
+    podManagementPolicy: 'Parallel',
+    updateStrategy: { type: 'RollingUpdate', rollingUpdate: { maxUnavailable: 1, ...rollingUpdate } },
+  });
 const budgetNamed = name => ({ ...s.budget({ minAvailable: 0 }), metadata: { name } });
 
 const ofDriver = { provisioner: '@-driver', volumeBindingMode: 'WaitForFirstConsumer' };

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Dynamic resource allocation without node agents: claims from kubectl to bound pods, and back to free devices. The
-# same allocations are expected of keelson's scheduler and of the unmodified kube-scheduler 1.34 on the same master.
-peer=$(tests/support/kube_apiserver.sh 1.34.3) || { echo "$peer" && exit 1; } # downloads, so before lib.sh
+# same allocations are expected of keelson's scheduler and of the unmodified kube-scheduler 1.37 on the same master.
+peer=$(tests/support/kube_apiserver.sh 1.37.3) || { echo "$peer" && exit 1; } # downloads, so before lib.sh
 . tests/e2e/lib/lib.sh
 apply() { kubectl apply -f - >/dev/null <<<"# YAML, although it begins like JSON"$'\n'"$1" || fail "apply: $1"; }
 object() { printf '{apiVersion: resource.k8s.io/v1, kind: %s, metadata: {name: %s}, spec: {%s}}\n---\n' "$@"; }
@@ -101,7 +101,7 @@ report s1 Attached
 on slow n1
 none_left
 
-step "kube-scheduler 1.34"
+step "kube-scheduler 1.37"
 kubectl delete resourceslices slow counters parts >/dev/null || fail "the slices"
 apply "$(slice n1 "nodeName: n1, devices: [$(gpu a0 0 small), $(gpu a1 1 small), $(gpu a2 1 small)]" 3)"
 scheduler=real
