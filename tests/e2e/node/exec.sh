@@ -13,7 +13,7 @@ done
 [ ${#clients[@]} -gt 0 ] || clients=("$kubectl_program")
 step "up (clients: ${clients[*]##*/})"
 out=$(keelson up --masters 3 --nodes 1 2>&1) || fail "keelson up: $out"
-bounded() { LANG=$kubectl_language timeout 60 "$@"; }
+bounded() { LANG=$kubectl_language timeout $((60 * patience)) "$@"; }
 phase_is() { [ "$(kubectl get pod "$1" -o 'jsonpath={.status.phase}')" = "$2" ]; }
 pid_of() { awk 'NR==1{print $1}' "$CLUSTER_DIR/pids/$1"; } # and when it started
 open_files() { find "/proc/$(pid_of "$1")/fd" -mindepth 1 2>/dev/null | wc -l; }
@@ -68,7 +68,7 @@ done
 
 step "a terminal"
 for client in "${clients[@]}"; do
-    out=$(timeout 30 script -qec "stty rows 31 cols 91; $client exec -it p -- sh -c 'until stty size 2>&1 | grep -q 91; do sleep 0.1; done; stty size; tty; echo \$TERM; exit 5'" /dev/null </dev/null)
+    out=$(timeout $((30 * patience)) script -qec "stty rows 31 cols 91; $client exec -it p -- sh -c 'until stty size 2>&1 | grep -q 91; do sleep 0.1; done; stty size; tty; echo \$TERM; exit 5'" /dev/null </dev/null)
     status=$?
     [ $status = 5 ] || fail "exit $status of a terminal, wanted 5: $out"
     for line in '/dev/pts/[0-9]+' '31 91' 'xterm'; do expect "${client##*/}: terminal" "$line" "$out"; done
@@ -78,7 +78,7 @@ step "run -it --rm, and run -i with a pipe"
 client=${clients[-1]}
 out=$( (until phase_is shell Running 2>/dev/null; do read -rt 0.1 <> <(:) || true; done
     read -rt 1 <> <(:) || true # until kubectl is attached: only it knows
-    echo 'echo a$((20+22))b; exit 6') | timeout 60 script -qec "$client run shell -it --rm --restart=Never --image=keelson/demo:1 --command -- sh" /dev/null)
+    echo 'echo a$((20+22))b; exit 6') | timeout $((60 * patience)) script -qec "$client run shell -it --rm --restart=Never --image=keelson/demo:1 --command -- sh" /dev/null)
 status=$?
 [ $status = 6 ] || fail "run -it: exit $status, wanted 6: $out"
 expect "run -it" "a42b" "$out"
@@ -191,7 +191,7 @@ for client in "${clients[0]}" "${clients[-1]}"; do
         until_true 30 "kubectl debug attaches" grep -q "try pressing enter" "$work/debug" >&2
         echo 'ps; exit 0'
         until_true 20 "ps has run" grep -q "while :; do" "$work/debug" >&2
-    } | timeout 60 script -qefc "$client debug -it ticker --image=keelson/demo:1 --target=c -- sh" /dev/null >"$work/debug"
+    } | timeout $((60 * patience)) script -qefc "$client debug -it ticker --image=keelson/demo:1 --target=c -- sh" /dev/null >"$work/debug"
     expect "${client##*/}: it sees the processes of its target" "1 .*while :; do" "$(cat "$work/debug")"
 done
 kubectl get pod two -o json | jq 'del(.metadata.resourceVersion) | .spec.ephemeralContainers = [{name: "reader",
@@ -220,7 +220,7 @@ echoes() { # port of this machine
     pids=()
     for _ in 1 2 3 4; do
         # shellcheck disable=SC2094 # both only read it
-        (timeout 20 busybox nc 127.0.0.1 "$1" <"$work/big" | cmp - "$work/big") &
+        (timeout $((20 * patience)) busybox nc 127.0.0.1 "$1" <"$work/big" | cmp - "$work/big") &
         pids+=($!)
     done
     for pid in "${pids[@]}"; do wait "$pid" || return 1; done
