@@ -52,8 +52,32 @@ runs "$old"
 # shellcheck disable=SC1091 # written by keelson up
 . "$CLUSTER_DIR/rsctl.env"
 kubectl create deployment web --image=keelson/demo:1 >/dev/null || fail "a deployment"
+workload() { # kind, name, more of its spec
+    echo "--- {apiVersion: apps/v1, kind: $1, metadata: {name: $2}, spec: {${3:-} selector: {matchLabels: {set: $2}},
+        template: {metadata: {labels: {set: $2}}, spec: {containers: [{name: demo, image: 'keelson/demo:1'}]}}}}" | sed 's/^--- /---\n/'
+}
+workloads() { # kubectl's verb. A replacement stores the defaults of the release that is served.
+    {
+        workload DaemonSet daemon
+        workload StatefulSet ordered 'replicas: 2,'
+        workload StatefulSet parallel 'replicas: 2, podManagementPolicy: Parallel,'
+    } | kubectl "$1" -f - >/dev/null || fail "$1 the workloads"
+}
+is_settled() {
+    kubectl get daemonsets,statefulsets -o json | jq -e 'all(.items[]; .status.observedGeneration == .metadata.generation and
+        .status.updateRevision == .status.currentRevision)'
+}
+replaces_no_pod() { # the minor version that is served
+    until_output 60 "1.$1 is served" "^apiserver_served_minor_version $1\$" kubectl get --raw /metrics
+    workloads replace
+    until_true 60 "the controllers have seen that" is_settled
+    [ "$(pod)" = "$was" ] || fail "a pod was replaced: $(pod), not $was"
+    expect "one revision each" '^3$' "$(kubectl get controllerrevisions -o name | wc -l)"
+}
+workloads create
 until_true 150 "a pod runs" running app=web 1
-pod() { kubectl get pods -l app=web -o 'jsonpath={.items[*].metadata.uid} {.items[*].status.containerStatuses[*].restartCount}'; }
+until_true 150 "the others run" running set 5
+pod() { kubectl get pods -o 'jsonpath={.items[*].metadata.uid} {.items[*].status.containerStatuses[*].restartCount}'; }
 was=$(pod)
 # As scripts do: each request a connection of its own, and nobody tries again.
 writes() { # name, command; until the file is gone
@@ -111,6 +135,7 @@ out=$(keelson upgrade 2>&1) || fail "upgrade: $out"
 expect "upgrade" "all members run the programs in $(readlink -f "$bin")" "$out"
 runs "$(readlink -f "$bin")"
 end_loads
+replaces_no_pod 37
 expect "once more" "nothing to do" "$(keelson upgrade 2>&1)"
 
 step "and back"
@@ -118,6 +143,7 @@ begin_loads
 out=$(keelson upgrade --to "$old" 2>&1) || fail "back: $out"
 runs "$old"
 end_loads
+replaces_no_pod 36
 expect "the released keelson knows it" "master-3 .*scheduler +running" "$("$old/keelson" status --dir "$CLUSTER_DIR")"
 
 step "both versions in one cluster"

@@ -2,8 +2,8 @@
 # variables: FULL=1
 # Command lines of the real kubectl, from the tables tests/cases/kubectl/*.cases: what each prints and what the store holds
 # afterwards. One master, no nodes, no root. By default the whole with kubectl 1.32, and 00_versions.cases with the oldest and the newest;
-# FULL=1 runs the whole with every version, 1.34 included where
-# tools/deps_kube.sh has loaded it. CASE=text runs the cases whose name holds it (and what is `given` before them in their file),
+# FULL=1 runs the whole with every version, 1.37 included where
+# tests/support/kube_apiserver.sh has it. CASE=text runs the cases whose name holds it (and what is `given` before them in their file),
 # VERSIONS="1.29" only those versions.
 #
 # A table is a list of cases. Lines of a case, in any order but `run`'s:
@@ -14,19 +14,19 @@
 #   stored KEY JQ => TEXT   what jq -r makes of the stored object          gone KEY                  no such key
 #   unchanged KEY        the object is as before `run`: by its revision, or by what users wrote where controllers write too; KEY/: every key below it
 # A case without an assertion on the output and one on the store is refused. $ns is the version's own namespace.
-newest=$(tools/deps_kube.sh folder)/kubectl-1.34.3 # before the home becomes another
+newest=$(tools/deps_clients.sh folder)/kubernetes-server-1.37.3/bin/kubectl # before the home becomes another
 . tests/e2e/lib/lib.sh
 export GOMAXPROCS=1 GOGC=400 # as lib.sh has its own calls
 folder=$(dirname "$(readlink -f "$found")")
 program_of() { # version
-    if [ "$1" = 1.34 ]; then echo "$newest"; else echo "$folder/kubectl.$1"; fi
+    if [ "$1" = 1.37 ]; then echo "$newest"; else echo "$folder/kubectl.$1"; fi
 }
 tables=("$PWD"/tests/cases/kubectl/*.cases)
 first=$PWD/tests/cases/kubectl/00_versions.cases
 
 versions=()
 missing=()
-for v in ${VERSIONS:-1.32 1.27 1.33 ${FULL:+1.28 1.29 1.30 1.31 $([ ! -x "$newest" ] || echo 1.34)}}; do
+for v in ${VERSIONS:-1.32 1.27 1.33 ${FULL:+1.28 1.29 1.30 1.31 $([ ! -x "$newest" ] || echo 1.37)}}; do
     if [ -x "$(program_of "$v")" ]; then versions+=("$v"); else missing+=("$v"); fi
 done
 if [ "${#missing[@]}" -gt 0 ]; then

@@ -427,13 +427,13 @@ confirm() {
     must keelson migrate confirm --dry-run
     expect "kubeadm-config" "^$kubernetes$" "$(recorded_version)"
     must keelson migrate confirm --yes
-    expect "kubeadm-config" '^v1\.36\.0$' "$(recorded_version)"
+    expect "kubeadm-config" '^v1\.37\.0$' "$(recorded_version)"
 
     step "also if an older release has confirmed the move"
     kubectl -n kube-system get cm kubeadm-config -o yaml | sed "s/v1.37.0/$kubernetes/" |
         kubectl replace -f - >/dev/null || fail "write kubeadm-config"
     must keelson migrate confirm
-    expect "kubeadm-config" '^v1\.36\.0$' "$(recorded_version)"
+    expect "kubeadm-config" '^v1\.37\.0$' "$(recorded_version)"
 }
 
 upgrade_kubelet() { # host, master
