@@ -201,6 +201,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     a->store = o->store;
     a->store_tls = o->store_tls;
     a->kubelet_tls = o->kubelet_tls;
+    a->unverified_kubelet_tls = o->unverified_kubelet_tls;
     a->pod_routes = o->pod_routes;
     a->advertise = o->advertise;
     a->component_metrics = o->component_metrics;

@@ -30,6 +30,7 @@ struct apiserver_options {
     struct siblings *siblings;       /* common/siblings.h: the processes of this server; NULL: it has one; borrowed */
     struct tls *store_tls;           /* how to reach each member of the store; NULL: plain TCP (tests); borrowed */
     struct tls *kubelet_tls;         /* how to reach node agents; NULL: plain HTTP (tests) */
+    struct tls *unverified_kubelet_tls; /* the same for a log with insecureSkipTLSVerifyBackend */
     struct pod_routes *pod_routes;   /* apiserver/proxy/pod_routes.h; NULL: pods are reached directly; borrowed */
     const struct jwt_key *token_key; /* signs and proves tokens of service accounts; NULL: none; borrowed */
     const struct auth_settings *auth; /* apiserver/auth/settings.h; NULL: all as it is by default; borrowed */
@@ -76,6 +77,7 @@ void api_handle(struct apiserver *a, struct http_exchange *x);
 /* struct http_server_options' `identify` and `on_head_only`. */
 void api_identify(struct apiserver *a, const struct http_request *head, struct http_caller *ret);
 void api_handle_head(struct apiserver *a, struct http_exchange *x);
+bool api_is_patient(const struct http_exchange *x); /* its `is_patient` */
 void api_front_limit(struct apiserver *a, enum http_server_limit which); /* met before a request is whole: counts it */
 
 /* All caches are whole, the system namespaces exist and the store has answered lately. */

@@ -450,6 +450,13 @@ static void begin_again(struct answer_wait *w)
     authenticate(r);
 }
 
+/* A log's reader may be a pager. */
+bool api_is_patient(const struct http_exchange *x)
+{
+    const struct api_request *r = x->data;
+    return r->log != NULL && flow_lasts(&r->route);
+}
+
 /* An anonymous caller's body is read only for a write that RBAC grants to everybody. */
 static enum http_caller_trust anonymous_trust(struct api_request *r)
 {

@@ -46,7 +46,7 @@ struct process {
     struct apiserver *api; /* NULL in a spare, and after its close */
     struct apiserver_options api_options;
     struct store_client *store;
-    struct tls *store_tls, *server_tls, *kubelet_tls;
+    struct tls *store_tls, *server_tls, *kubelet_tls, *unverified_kubelet_tls;
     struct pod_routes pod_routes;
     struct tls_watch credentials;
     struct jwt_key *token_key;
@@ -280,7 +280,8 @@ static int start(struct process *p, const struct command_line *o, struct cgroup_
     if ((code = credentials(&p->store_tls, o->store_cert, o->store_key, o->store_ca, TLS_VERIFY_PEER, why)) != 0 ||
         (code = credentials(&p->server_tls, o->tls_cert, o->tls_key, o->client_ca, TLS_VERIFY_IF_GIVEN, why)) != 0 ||
         (code = credentials(&p->kubelet_tls, o->kubelet_cert, o->kubelet_key, o->kubelet_ca,
-                            o->kubelet_insecure_tls ? TLS_VERIFY_NONE : TLS_VERIFY_PEER, why)) != 0)
+                            o->kubelet_insecure_tls ? TLS_VERIFY_NONE : TLS_VERIFY_PEER, why)) != 0 ||
+        (code = credentials(&p->unverified_kubelet_tls, o->kubelet_cert, o->kubelet_key, o->kubelet_ca, TLS_VERIFY_NONE, why)) != 0)
         return code;
     if (o->isolated)
         uv_net_isolate(uv_env_net(p->uv), o->endpoints, o->endpoint_count);
@@ -307,7 +308,7 @@ static int start(struct process *p, const struct command_line *o, struct cgroup_
     if (token_file_skipped_line(p->auth.tokens) > 0)
         log_warn(env->log, "ignoring lines with an empty token", "file=%s first_line=%d", o->auth.token_file,
                  token_file_skipped_line(p->auth.tokens));
-    struct tls *const all[] = {p->store_tls, p->server_tls, p->kubelet_tls, p->auth.proxies};
+    struct tls *const all[] = {p->store_tls, p->server_tls, p->kubelet_tls, p->unverified_kubelet_tls, p->auth.proxies};
     tls_watch_start(&p->credentials, env);
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         tls_watch_add(&p->credentials, all[i]);
@@ -320,6 +321,7 @@ static int start(struct process *p, const struct command_line *o, struct cgroup_
                                     .siblings = p->siblings.shared,
                                     .store_tls = p->store_tls,
                                     .kubelet_tls = p->kubelet_tls,
+                                    .unverified_kubelet_tls = p->unverified_kubelet_tls,
                                     .pod_routes = o->tunnel_to_pods ? &p->pod_routes : NULL,
                                     .advertise = o->advertise,
                                     .component_metrics = o->component_metrics,
@@ -361,6 +363,7 @@ static int start(struct process *p, const struct command_line *o, struct cgroup_
     p->http_options = (struct http_server_options){
         .address = o->listen, .shared = p->siblings.shared != NULL, .siblings = p->siblings.shared,
         .tls = p->server_tls, .on_request = on_request, .core = p, .on_limit = on_limit, .proxies = p->auth.proxies,
+        .large_heads = true, .is_patient = api_is_patient,
         .identify = identify, .on_head_only = on_head_only, .bodies_bytes_max = request_bodies_bytes(resources)};
     tls_watch_on_change(&p->credentials, trust_anew, p);
     static const struct uv_siblings_callbacks sibling_callbacks = {on_sibling_exit, on_sibling_wake};
@@ -414,6 +417,7 @@ int main(int argc, char **argv)
     tls_unref(p.store_tls);
     tls_unref(p.server_tls);
     tls_unref(p.kubelet_tls);
+    tls_unref(p.unverified_kubelet_tls);
     pod_routes_release(&p.pod_routes);
     jwt_key_free(p.token_key);
     buf_release(&p.client_ca);

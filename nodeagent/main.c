@@ -71,6 +71,9 @@ static void on_power(void *arg)
         nodeagent_stop_pods(p->agent, on_signal, p);
 }
 
+/* Its reader may be a pager. */
+static bool is_log(const struct http_exchange *x) { return slice_has_prefix(x->request.path, SLICE("/containerLogs/")); }
+
 static bool is_ready(void *arg)
 {
     const struct process *p = arg;
@@ -133,7 +136,8 @@ static int open_all(struct process *p, struct options *o, struct err *reterr)
     if (rv < 0)
         goto out;
     struct http_server_options http = {.address = o->listen, .tls = server, .on_request = nodeagent_handle, .core = p->agent,
-                                       .identify = server_auth_identify, .on_head_only = nodeagent_handle};
+                                       .identify = server_auth_identify, .on_head_only = nodeagent_handle,
+                                       .is_patient = is_log};
     rv = http_server_new(p->uv, &http, &p->server, reterr);
     const struct health_options health = {.address = o->listen_http, .ready = is_ready, .metrics = loop_metrics, .arg = p};
     if (rv == 0 && o->listen_http != NULL && o->listen_http[0] != '\0') /* only now: a process with threads cannot join a mount namespace */

@@ -53,8 +53,8 @@
 #define WARNING_CUT_BYTES 256
 #define WATCH_SOCKET_MESSAGE_MAX (64 * 1024) /* from a client, which has nothing to say there */
 #define CONTINUE_TOKEN_BYTES_MAX 4096        /* far above the longest key, twice */
-#define PROXY_HEADERS_MAX 160                /* of a request that is passed on, with those we add */
-#define PROXY_USER_HEADERS_MAX 128           /* beside them: who asks, as an aggregated server is told */
+#define PROXY_HEADERS_MAX 128                /* of a request that is passed on, without those that name its user */
+#define PROXY_HEADER_BYTES_MAX (48 * 1024)
 #define EXTENSIONS_MAX 200                   /* aggregated versions of groups; more are not served */
 #define EXTENSION_OPENAPI_BYTES_MAX (8 * 1024 * 1024)   /* of one server's document; of a longer one nothing is told */
 #define EXTENSIONS_OPENAPI_BYTES_MAX (64 * 1024 * 1024) /* of what is kept of all of them */
@@ -64,8 +64,8 @@
 /* X(limit, name in /metrics). What it answers stands behind it. */
 #define API_LIMITS(X)                                                                                                  \
     X(LIMIT_BODY_BYTES, "body_bytes")               /* BODY_BYTES_MAX: 413 */                                          \
-    X(LIMIT_HEADER_BYTES, "header_bytes")           /* HTTP_SERVER_HEAD_BYTES_MAX: 431, 414 for the request line */    \
-    X(LIMIT_HEADERS, "headers")                     /* HTTP_SERVER_HEADERS_MAX: 431 */                                 \
+    X(LIMIT_HEADER_BYTES, "header_bytes")           /* HTTP_SERVER_LARGE_HEAD_BYTES_MAX: 431; request line: 414 */     \
+    X(LIMIT_HEADERS, "headers")                     /* HTTP_SERVER_LARGE_HEADERS_MAX: 431 */                           \
     X(LIMIT_CONNECTIONS, "connections")             /* connections_max: they wait */                                   \
     X(LIMIT_TUNNELS, "tunnels")                     /* a share of tunnels_max: 429 */                                  \
     X(LIMIT_SLOW_HEAD, "slow_head")                 /* HTTP_SERVER_HEAD_S: cut */                                      \
@@ -86,8 +86,7 @@
     X(LIMIT_UPDATE_ATTEMPTS, "update_attempts")     /* WRITE_RETRY_MS: 504; a quota's attempts: 409 */                 \
     X(LIMIT_GENERATE_ATTEMPTS, "generate_attempts") /* GENERATE_ATTEMPTS_MAX: 409 */                                   \
     X(LIMIT_FRESH_WAIT, "fresh_wait")               /* FUTURE_WAIT_MS: 504; FRESH_WAIT_MS: 503 */                      \
-    X(LIMIT_WARNINGS, "warnings")                   /* WARNINGS_*: further ones are left out */                        \
-    X(LIMIT_LOG_READER, "log_reader")               /* eight STREAM_WINDOW_BYTES: the log is cut */
+    X(LIMIT_WARNINGS, "warnings")                   /* WARNINGS_*: further ones are left out */
 
 enum limit {
     LIMIT_NONE,

@@ -5,8 +5,8 @@
 #include "common/base.h"
 #include "common/encoding/json.h"
 
-/* Twice what directory services put into a token. Each RBAC binding is compared with all groups. */
-#define USER_GROUPS_MAX 512
+/* As many as a request may have headers. Each RBAC binding is compared with all groups. */
+#define USER_GROUPS_MAX 16384
 
 struct pending_webhooks;
 struct basis;

@@ -45,15 +45,14 @@ static struct slice address_of(const char *list, struct slice name)
 
 bool component_metrics_respond(struct api_request *r)
 {
-    SCOPED(buf_release) struct buf name = {0}, url = {0};
+    SCOPED(buf_release) struct buf name = {0};
     const bool is_named = request_query(r, "component", &name);
     const struct slice address = address_of(r->api->component_metrics, buf_slice(&name));
     if (is_named && address.size == 0) {
         request_fail_with(r, ERR_NOT_FOUND, "this API server relays no metrics of a component \"%.*s\"",
                           (int)MIN(name.size, (size_t)NAME_BYTES_SHOWN), name.size == 0 ? "" : name.data);
     } else if (is_named) {
-        buf_printf(&url, "http://%.*s/metrics", SLICE_ARGS(address));
-        log_relay(r, url.data, TIMEOUT_MS);
+        log_relay(r, address, "/metrics", TIMEOUT_MS);
     }
     return is_named;
 }

@@ -1,4 +1,6 @@
-/* pods/log: spliced from the node agent's /containerLogs, byte by byte, after the pod was looked at. */
+/* pods/log: relayed from the node agent's /containerLogs, which is read only as fast as the client reads.
+ *
+ *   pod is read ──▶ node is dialed ──▶ relayed ──▶ the client reads the rest ──▶ over */
 #include "common/base.h"
 
 #include "apiserver/fields/lookup.h"
@@ -7,30 +9,32 @@
 #include "apiserver/proxy/reverse/node_route.h"
 #include "apiserver/request/watch_socket.h"
 #include "apiserver/request/request.h"
+#include "common/http/http_dial.h"
 #include "common/kube/path.h"
 #include "common/kube/query.h"
 #include "common/mem.h"
 
 #include <stdio.h>
 
+#define ERROR_BYTES_MAX 900
+
 struct log_stream {
-    struct http_call call;
-    struct api_request *request; /* NULL once it is over; then only the call's end is awaited */
+    struct http_dial dial;
+    struct api_request *request; /* NULL once it is over; then only the dial's end is awaited */
     struct apiserver *api;
-    struct buf url, error;
-    char container[POD_TARGET_NAME_MAX];
+    struct buf target, error;
+    char container[POD_TARGET_NAME_MAX], address[POD_TARGET_ADDRESS_MAX];
     struct node_route route;
-    bool begun, running, canceled;
+    struct tls *tls;     /* NULL: plain HTTP */
+    unsigned timeout_ms; /* until the response begins; 0: only the connection must come in time */
+    bool begun, dialing;
     struct deferred over;
-    struct list link;
 };
 
 static void stream_release(struct log_stream *l)
 {
-    buf_release(&l->url);
+    buf_release(&l->target);
     buf_release(&l->error);
-    buf_release(&l->call.response);
-    buf_release(&l->call.content_type);
     mem_free(l);
 }
 
@@ -42,74 +46,88 @@ static void stream_over(struct deferred *d)
     api_op_end(a);
 }
 
-/* The request goes; a call under way is canceled and frees its struct when it has ended. */
+/* The request goes; a dial under way is canceled and frees its struct when it has ended. */
 void log_free(struct log_stream *l)
 {
     if (l == NULL)
         return;
     l->request = NULL;
-    if (!l->running) {
+    if (l->dialing)
+        http_dial_cancel(&l->dial);
+    else
         stream_release(l);
-        return;
-    }
-    if (!l->canceled)
-        http_call_cancel(&l->api->env->http, &l->call);
-    l->canceled = true;
 }
 
-/* False: it has been answered why not. */
-static bool stream_begin(struct log_stream *l)
+static void on_drained(struct http_exchange *x)
 {
+    struct api_request *r = x->data;
+    if (r->log->dialing)
+        http_dial_pause(&r->log->dial, false);
+    else
+        request_end_stream(r, true);
+}
+
+static bool has_client(const struct log_stream *l) { return l->request != NULL && l->request->x != NULL; }
+
+static void on_head(struct http_dial *d)
+{
+    struct log_stream *l = d->data;
     struct api_request *r = l->request;
+    if (!has_client(l) || d->http_status != 200)
+        return;
+
     l->begun = true;
+    r->x->drained = on_drained;
     if (watch_socket_wanted(r))
-        return watch_socket_begin_bytes(r);
-    request_begin_stream(r, "text/plain");
-    return true;
+        (void)watch_socket_begin_bytes(r); /* a refusal ends the request */
+    else
+        request_begin_stream(r, "text/plain");
 }
 
-static void on_data(struct http_call *c, struct slice bytes)
+static void on_body(struct http_dial *d, struct slice bytes)
 {
-    struct log_stream *l = container_of(c, struct log_stream, call);
-    struct api_request *r = l->request;
-    if (r == NULL || r->x == NULL)
+    struct log_stream *l = d->data;
+    if (!has_client(l))
         return;
-    if (c->http_status != 200) {
-        if (l->error.size < 4096)
-            buf_append_slice(&l->error, bytes);
+    if (!l->begun) {
+        buf_append(&l->error, bytes.data, MIN(bytes.size, ERROR_BYTES_MAX - l->error.size));
         return;
     }
-    if (!l->begun && !stream_begin(l))
-        return;
-    if (r->x->pending_bytes > 8 * STREAM_WINDOW_BYTES) {
-        /* A reader slower than the log: ended rather than held in memory. */
-        limit_hit(&r->api->count.limits, LIMIT_LOG_READER);
-        request_end_stream(r, false);
-        return;
-    }
+
     struct bytes *chunk = bytes_new(bytes);
-    http_write(r->x, chunk);
+    http_write(l->request->x, chunk);
     bytes_unref(chunk);
+    if (l->request->x->pending_bytes > STREAM_WINDOW_BYTES)
+        http_dial_pause(d, true);
+}
+
+static int code_of(int http_status)
+{
+    switch (http_status) {
+    case 400: return ERR_BAD_REQUEST;
+    case 403: return ERR_FORBIDDEN;
+    case 404: return ERR_NOT_FOUND;
+    case 429: return ERR_BUSY;
+    default: return ERR_INTERNAL;
+    }
 }
 
 static void fail_from_node(struct api_request *r, const struct log_stream *l)
 {
-    int http = l->call.http_status;
-    int code = http == 400 ? ERR_BAD_REQUEST : http == 404 ? ERR_NOT_FOUND : ERR_INTERNAL;
     struct slice text = buf_slice(&l->error);
     while (text.size > 0 && text.data[text.size - 1] == '\n')
         text.size--;
-    request_fail_with(r, code, "%.*s", (int)MIN(text.size, (size_t)900),
-                      text.size == 0 ? "the node agent rejected the request" : text.data);
+    request_fail_with(r, code_of(l->dial.http_status), "%.*s",
+                      SLICE_ARGS(text.size == 0 ? SLICE("the node agent rejected the request") : text));
 }
 
-static void call_start(struct log_stream *l);
+static void dial(struct log_stream *l);
 
-static void on_done(struct http_call *c, int status, const struct err *why)
+static void on_answered(struct http_dial *d, int status, const struct err *why)
 {
-    struct log_stream *l = container_of(c, struct log_stream, call);
+    struct log_stream *l = d->data;
     struct api_request *r = l->request;
-    l->running = false;
+    l->dialing = false;
     if (r == NULL) {
         loop_defer(&l->api->env->loop, &l->over);
         return;
@@ -117,18 +135,40 @@ static void on_done(struct http_call *c, int status, const struct err *why)
     l->api->ops_open--;
     if (r->x == NULL)
         return;
+
+    if (l->begun && status == 0 && r->x->pending_bytes > 0)
+        return; /* on_drained ends it, so that what waits for the client stays in its share */
     if (l->begun)
         request_end_stream(r, status == 0);
-    else if (status != 0 && node_route_failed(l->api, &l->route, c->http_status == 0, status, why))
-        call_start(l);
+    else if (status != 0 && node_route_failed(l->api, &l->route, d->http_status == 0, status, why))
+        dial(l);
     else if (status != 0)
-        request_fail_with(r, ERR_INTERNAL, "Get \"%s\": error dialing backend: %s", l->url.data, l->route.failure.message);
-    else if (c->http_status != 200)
+        request_fail_with(r, ERR_INTERNAL, "Get \"%s://%s%s\": error dialing backend: %s", l->tls == NULL ? "http" : "https",
+                          l->address, l->target.data, l->route.failure.message);
+    else
         fail_from_node(r, l);
-    else if (watch_socket_wanted(r) && stream_begin(l))
-        request_end_stream(r, true);
-    else if (!l->begun)
-        request_answer(r, 200, "text/plain", SLICE(""));
+}
+
+static void dial(struct log_stream *l)
+{
+    static const struct http_header closes = {SLICE("Connection"), SLICE("close")};
+    l->dial = (struct http_dial){.env = l->api->env,
+                                 .address = l->address,
+                                 .tls = l->tls,
+                                 .method = "GET",
+                                 .target = buf_slice(&l->target),
+                                 .headers = &closes,
+                                 .header_count = 1,
+                                 .timeout_ms = l->timeout_ms,
+                                 .patient = l->timeout_ms == 0,
+                                 .on_head = on_head,
+                                 .on_body = on_body,
+                                 .answered = on_answered,
+                                 .data = l};
+    node_route_apply_dial(&l->route, &l->dial);
+    l->dialing = true;
+    l->api->ops_open++;
+    http_dial_start(&l->dial);
 }
 
 /* A container that has not started has no log yet. */
@@ -171,33 +211,21 @@ static void copy_query(struct api_request *r, struct buf *url)
     buf_release(&value);
 }
 
-static void call_start(struct log_stream *l)
-{
-    l->call.method = "GET";
-    l->call.url = l->url.data;
-    l->call.on_data = on_data;
-    l->call.done = on_done;
-    node_route_apply(l->api, &l->route, &l->call);
-    l->running = true;
-    l->api->ops_open++;
-    http_call_start(&l->api->env->http, &l->call);
-}
-
-static void start(struct api_request *r, const char *address)
+static void start(struct api_request *r)
 {
     struct log_stream *l = r->log;
-    buf_printf(&l->url, "%s://%s", r->api->kubelet_tls == NULL ? "http" : "https", address);
-    kube_path_append(&l->url, "/containerLogs/%.*s/%.*s/%s", SLICE_ARGS(r->route.namespace), SLICE_ARGS(r->route.name), l->container);
-    copy_query(r, &l->url);
-    l->call.tls = r->api->kubelet_tls;
-    call_start(l);
+    const bool verifies = !query_bool(r->x->request.query, "insecureSkipTLSVerifyBackend");
+    kube_path_append(&l->target, "/containerLogs/%.*s/%.*s/%s", SLICE_ARGS(r->route.namespace), SLICE_ARGS(r->route.name), l->container);
+    copy_query(r, &l->target);
+    l->tls = verifies ? r->api->kubelet_tls : r->api->unverified_kubelet_tls;
+    dial(l);
 }
 
 static void pod_done(struct api_request *r, struct store_call *call, int status, const struct err *why)
 {
     struct json *pod = NULL;
     struct err bad;
-    char address[POD_TARGET_ADDRESS_MAX];
+    char *address = r->log->address;
     if (!request_found(r, call, status, why, r->route.name))
         return;
     if (json_parse(r->doc, call->range.kvs[0].value, &pod, &bad) != 0) {
@@ -212,7 +240,7 @@ static void pod_done(struct api_request *r, struct store_call *call, int status,
     } else if (node_route_begin(r->api, &r->log->route, json_string_at(pod, "spec.nodeName"), address, &bad) != 0) {
         request_fail_with(r, ERR_INTERNAL, "error dialing backend: %s", bad.message);
     } else {
-        start(r, address);
+        start(r);
     }
 }
 
@@ -232,6 +260,10 @@ static int check_options(struct api_request *r)
             check_fail_at(&r->failure.check, numbers[i].name, CHECK_INVALID, json_new_int(r->doc, v),
                           numbers[i].least == 0 ? "must be greater than or equal to %d" : "must be greater than %d", 0);
     }
+    SCOPED(buf_release) struct buf value = {0};
+    if (request_query(r, "sinceTime", &value) && request_query(r, "sinceSeconds", &value))
+        check_fail_at(&r->failure.check, "sinceTime", CHECK_FORBIDDEN, NULL,
+                      "at most one of `sinceTime` or `sinceSeconds` may be specified");
     if (r->failure.check.count == 0)
         return 0;
     r->failure.code = ERR_INVALID;
@@ -249,12 +281,13 @@ static void stream_new(struct api_request *r)
     r->log = l;
 }
 
-void log_relay(struct api_request *r, const char *url, unsigned timeout_ms)
+void log_relay(struct api_request *r, struct slice address, const char *path, unsigned timeout_ms)
 {
     stream_new(r);
-    buf_append_str(&r->log->url, url);
-    r->log->call.timeout_ms = timeout_ms;
-    call_start(r->log);
+    (void)snprintf(r->log->address, sizeof r->log->address, "%.*s", SLICE_ARGS(address)); /* numeric, so it fits */
+    buf_append_str(&r->log->target, path);
+    r->log->timeout_ms = timeout_ms;
+    dial(r->log);
 }
 
 void log_begin(struct api_request *r)

@@ -11,6 +11,7 @@
  * the proxy's prefix (html_links.h). */
 #include "common/base.h"
 
+#include "apiserver/auth/settings.h"
 #include "apiserver/proxy/extension.h"
 #include "apiserver/proxy/html_links.h"
 #include "apiserver/proxy/pod_target.h"
@@ -32,6 +33,7 @@
  * browser gives each of them an origin of its own. */
 #define SANDBOX_POLICY "sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads"
 #define ANSWER_HEADERS_MAX (HTTP_RESPONSE_HEADERS_MAX + 3)
+#define OWN_HEADERS_MAX 7 /* that set_headers adds */
 
 struct proxying {
     struct apiserver *api;
@@ -45,7 +47,8 @@ struct proxying {
     char *server_name; /* of an aggregated server; NULL: it is none */
     struct buf target, prefix, forwarded_for, forwarded_uri, location;
     char content_length[24], audit[UUID_TEXT_SIZE];
-    struct http_header headers[PROXY_HEADERS_MAX + PROXY_USER_HEADERS_MAX];
+    struct http_header *headers;
+    size_t header_capacity;
     struct http_dial dial;
     bool dialing, begun, refused, redirects;
     struct html_links *links; /* of an answer that is a page */
@@ -63,6 +66,7 @@ static void proxying_over(struct deferred *d)
     if (p->links != NULL)
         html_links_release(p->links);
     mem_free(p->links);
+    mem_free(p->headers);
     mem_free(p->server_name);
     tls_unref(p->tls);
     mem_free(p);
@@ -296,7 +300,8 @@ static bool redirected(struct api_request *r)
 
 static void header_add(struct proxying *p, const char *name, struct slice value)
 {
-    if (value.size > 0 && p->dial.header_count < ARRAY_LEN(p->headers))
+    ASSERT(p->dial.header_count < p->header_capacity);
+    if (value.size > 0)
         p->headers[p->dial.header_count++] = (struct http_header){slice_str(name), value};
 }
 
@@ -320,10 +325,12 @@ static void forwarded(struct proxying *p, const struct http_request *q)
     header_add(p, "X-Forwarded-Uri", buf_slice(&p->forwarded_uri));
 }
 
-static void set_headers(struct proxying *p, const struct http_request *q)
+static bool set_headers(struct proxying *p, const struct http_request *q)
 {
     struct slice upgrade = http_upgrade_wanted(q);
-    p->dial.header_count = proxy_request_headers(q, p->headers, PROXY_HEADERS_MAX - 8);
+    const struct front_proxy *front = p->api->auth == NULL ? NULL : &p->api->auth->front_proxy;
+    if (!proxy_request_headers(q, front, p->headers, &p->dial.header_count))
+        return false;
     header_add(p, "Connection", upgrade.size > 0 ? SLICE("Upgrade") : SLICE("close"));
     header_add(p, "Upgrade", upgrade);
     if (q->body.size > 0 ||
@@ -332,6 +339,7 @@ static void set_headers(struct proxying *p, const struct http_request *q)
         header_add(p, "Content-Length", slice_str(p->content_length));
     }
     forwarded(p, q);
+    return true;
 }
 
 static const char *method_of(const struct http_request *q)
@@ -368,8 +376,12 @@ static void dial(struct proxying *p)
     node_route_apply_dial(&p->route, &p->dial);
     buf_reset(&p->forwarded_for);
     buf_reset(&p->forwarded_uri);
-    set_headers(p, q);
-    if (p->server_name != NULL && !proxy_add_user(&r->user, r->doc, p->headers, ARRAY_LEN(p->headers), &p->dial.header_count)) {
+    if (!set_headers(p, q)) {
+        request_fail_with(r, ERR_BAD_REQUEST, "a proxied request may have %d headers of %d bytes, beside those that name its user",
+                          PROXY_HEADERS_MAX, PROXY_HEADER_BYTES_MAX);
+        return;
+    }
+    if (p->server_name != NULL && !proxy_add_user(&r->user, r->doc, p->headers, p->header_capacity, &p->dial.header_count)) {
         refuse(p, "error trying to reach service: the user's identity cannot be passed in headers");
         return;
     }
@@ -389,6 +401,8 @@ static void send_on(struct proxying *p, struct slice path)
         request_fail_with(r, ERR_BAD_REQUEST, "path and query are longer than %d bytes", PROXY_TARGET_BYTES_MAX);
         return;
     }
+    p->header_capacity = PROXY_HEADERS_MAX + OWN_HEADERS_MAX + (p->server_name != NULL ? proxy_user_header_count(&r->user) : 0);
+    p->headers = mem_alloc(p->header_capacity * sizeof p->headers[0]);
     splice_init(&p->splice, spliced_closed);
     dial(p);
 }

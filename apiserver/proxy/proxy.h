@@ -14,7 +14,8 @@ struct log_stream;
 struct proxying;
 
 void log_begin(struct api_request *r);
-void log_relay(struct api_request *r, const char *url, unsigned timeout_ms); /* any text from a plain HTTP server */
+/* Any text from a plain HTTP server. */
+void log_relay(struct api_request *r, struct slice address, const char *path, unsigned timeout_ms);
 void log_free(struct log_stream *l);
 
 void connect_begin(struct api_request *r, struct slice query); /* exec, attach, portforward */

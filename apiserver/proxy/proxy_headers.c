@@ -41,23 +41,49 @@ static bool is_text(struct slice s)
     return true;
 }
 
-size_t proxy_request_headers(const struct http_request *q, struct http_header *ret, size_t max)
+static bool names_user(const struct http_header *h, const struct front_proxy *front)
+{
+    static const struct front_proxy usual = {.user_headers = "Authorization,X-Remote-User",
+                                             .group_headers = "X-Remote-Group",
+                                             .uid_headers = "X-Remote-Uid",
+                                             .extra_prefixes = "Impersonate-,X-Remote-Extra-"};
+    return front_proxy_names_user(&usual, h->name) || (front != NULL && front_proxy_names_user(front, h->name));
+}
+
+bool proxy_request_headers(const struct http_request *q, const struct front_proxy *front,
+                           struct http_header ret[PROXY_HEADERS_MAX], size_t *ret_count)
 {
     static const char *const own[] = {
-        "Host",           "Expect", "Authorization", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto",
-        "X-Forwarded-Uri"};
-    size_t n = 0;
-    /* Pages are rewritten, so they have to come as they are. */
-    bool page = accept_names(http_header_get(q->headers, q->header_count, "Accept"), "text/html");
-    for (size_t i = 0; i < q->header_count && n < max; i++) {
-        const struct http_header *h = &q->headers[i];
-        bool who = h->name.size >= 12 && strncasecmp(h->name.data, "Impersonate-", 12) == 0;
-        if (who || proxy_is_hop(h, q->headers, q->header_count) || is_named(h, own, ARRAY_LEN(own)) ||
-            !is_text(h->value) || (page && http_header_is(h, "Accept-Encoding")))
+        "Host", "Expect", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Forwarded-Uri"};
+    struct http_header others[PROXY_HEADERS_MAX]; /* each is compared with all, so they must be few */
+    size_t count = 0, bytes = 0;
+    for (size_t i = 0; i < q->header_count; i++) {
+        if (names_user(&q->headers[i], front))
             continue;
-        ret[n++] = *h;
+        bytes += q->headers[i].name.size + q->headers[i].value.size;
+        if (count == PROXY_HEADERS_MAX || bytes > PROXY_HEADER_BYTES_MAX)
+            return false;
+        others[count++] = q->headers[i];
     }
-    return n;
+
+    /* Pages are rewritten, so they have to come as they are. */
+    const bool page = accept_names(http_header_get(q->headers, q->header_count, "Accept"), "text/html");
+    *ret_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct http_header *h = &others[i];
+        if (!proxy_is_hop(h, others, count) && !is_named(h, own, ARRAY_LEN(own)) && is_text(h->value) &&
+            !(page && http_header_is(h, "Accept-Encoding")))
+            ret[(*ret_count)++] = *h;
+    }
+    return true;
+}
+
+size_t proxy_user_header_count(const struct user *u)
+{
+    size_t count = 2 + u->group_count;
+    for (struct json_iterator key = json_iterate(u->extra); json_next(&key);)
+        count += json_size(key.value);
+    return count;
 }
 
 /* Some servers take an underscore in a header's name for a dash. */

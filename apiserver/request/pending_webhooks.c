@@ -83,10 +83,15 @@ bool pending_webhooks_add(struct pending_webhooks *asked, struct answer *a)
     return true;
 }
 
+void pending_webhooks_keep(struct pending_webhooks *asked, size_t count)
+{
+    while (asked->count > count)
+        answer_unref(asked->of[--asked->count]);
+}
+
 void pending_webhooks_release(struct pending_webhooks *asked)
 {
-    for (size_t i = 0; i < asked->count; i++)
-        answer_unref(asked->of[i]);
+    pending_webhooks_keep(asked, 0);
     mem_free(asked->of);
     *asked = (struct pending_webhooks){.count = 0};
 }

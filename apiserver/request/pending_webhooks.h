@@ -38,13 +38,20 @@ struct pending_webhooks {
     struct answer **of; /* most requests make no call */
     size_t count, capacity;
     struct answer *missing; /* the latest decision lacks it; borrowed from `of` */
-    bool is_cut;            /* a decision lacks a response that will not come, because the list is full */
+    /* For plain and for constrained impersonation: so many groups are allowed, and the responses about the
+     * following ones begin at `first`. */
+    struct group_progress {
+        size_t allowed, first;
+        bool has_begun;
+    } groups[2];
+    bool is_cut; /* a decision lacks a response that will not come, because the list is full */
 };
 
 /* The response that the request has received under this key, or NULL. */
 struct answer *pending_webhooks_find(const struct pending_webhooks *asked, const char *key);
 /* Takes a reference, and marks a pending response as missing. False: the list is full. */
 bool pending_webhooks_add(struct pending_webhooks *asked, struct answer *a);
+void pending_webhooks_keep(struct pending_webhooks *asked, size_t count); /* drops the later ones */
 void pending_webhooks_release(struct pending_webhooks *asked);
 
 #endif

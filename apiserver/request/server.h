@@ -60,7 +60,7 @@ struct apiserver {
     struct siblings *siblings; /* the processes of this server (common/siblings.h); NULL: there is only one */
     struct scrapes *scrapes;   /* requests for /metrics that wait for them; NULL likewise */
     struct store_client *store;
-    struct tls *kubelet_tls, *store_tls;
+    struct tls *kubelet_tls, *unverified_kubelet_tls, *store_tls;
     struct pod_routes *pod_routes; /* NULL: pods are reached directly */
     struct reverse_tunnels *reverse_tunnels;
     struct tls *any_tls; /* for proxied https requests, whose certificates are not verified */

@@ -76,9 +76,10 @@ static int on_name(llhttp_t *parser, const char *at, size_t size)
         return 0;
     q->too_many_headers = q->too_many_headers || q->header_count == r->limits.headers;
     if (q->header_count == r->header_capacity && !q->too_many_headers) {
-        r->header_capacity += HEADERS_STEP;
+        const size_t more = MAX(r->header_capacity / 2, (size_t)HEADERS_STEP);
+        r->header_capacity += more;
         q->headers = r->headers = mem_realloc(r->headers, r->header_capacity * sizeof r->headers[0]);
-        memset(r->headers + q->header_count, 0, HEADERS_STEP * sizeof r->headers[0]);
+        memset(r->headers + q->header_count, 0, more * sizeof r->headers[0]);
     }
     if (keep_text(r, &q->header_bytes, at, size) && !q->too_many_headers)
         r->headers[q->header_count].name.size += size;
@@ -217,6 +218,17 @@ void http1_forget_body(struct http1 *h)
 {
     if (h->request.body.capacity > BODY_KEPT_BYTES)
         buf_release(&h->request.body);
+}
+
+void http1_forget_head(struct http1 *h)
+{
+    struct reader *r = h->impl;
+    ASSERT(!h->begun);
+    buf_release(&r->texts);
+    mem_free(r->headers);
+    h->request.target = (struct slice){0};
+    h->request.headers = r->headers = NULL;
+    h->request.header_count = r->header_capacity = 0;
 }
 
 /* True for a line such as "BREW /coffee", in which only the method is wrong. */

@@ -50,6 +50,7 @@ void http1_release(struct http1 *h);
 /* Consumes what it parses from `bytes`. Do not call it again after an error. */
 enum http1_event http1_read(struct http1 *h, struct slice *bytes);
 void http1_forget_body(struct http1 *h);   /* frees a large body, because connections stay idle for long */
+void http1_forget_head(struct http1 *h);   /* between two requests: frees the texts of the last one */
 const char *http1_status_text(int status); /* "NOT_FOUND"; "" where there is none */
 
 #endif

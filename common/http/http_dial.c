@@ -114,7 +114,7 @@ static void head_take(struct http_dial *d, struct slice bytes)
     d->http_status = d->response.status;
     d->answer = d->response.headers;
     d->answer_count = d->response.header_count;
-    if (d->http_status == 101) {
+    if (d->http_status == 101 && d->tunnel != NULL) {
         tunnel_begin(d, bytes);
         return;
     }

@@ -42,7 +42,7 @@ struct http_dial {
     const struct http_header *answer; /* valid inside `answered` */
     size_t answer_count;
     struct slice body; /* valid inside `answered` */
-    struct http_tunnel *tunnel; /* set by the caller before the start: what the connection becomes */
+    struct http_tunnel *tunnel; /* set before the start: what the connection becomes; NULL: it stays HTTP */
 
     enum http_dial_state { HTTP_DIAL_IDLE, HTTP_DIAL_HEAD, HTTP_DIAL_BODY, HTTP_DIAL_TUNNEL } state; /* private from here */
     struct net_conn conn;

@@ -9,7 +9,7 @@
 struct tls;
 
 #define TLS_WATCH_MS 1000
-#define TLS_WATCH_MAX 4
+#define TLS_WATCH_MAX 5
 
 struct tls_watch {
     struct env *env;

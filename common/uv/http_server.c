@@ -108,17 +108,19 @@ static const char *refuse_head(struct http_server *s, bool line, char text[256],
     http_server_hit(s, HTTP_LIMIT_HEADER_BYTES);
     *ret_status = line ? 414 : 431;
     (void)snprintf(text, 256,
-                   line ? HTTP_STATUS_TEXT("414", "BadRequest", "request URI too long: limit is %d bytes with the headers")
-                        : HTTP_STATUS_TEXT("431", "BadRequest", "request header fields too large: limit is %d bytes"),
-                   HTTP_SERVER_HEAD_BYTES_MAX); /* fits, like all of these */
+                   line ? HTTP_STATUS_TEXT("414", "BadRequest", "request URI too long: limit is %zu bytes")
+                        : HTTP_STATUS_TEXT("431", "BadRequest", "request header fields too large: limit is %zu bytes"),
+                   line ? (size_t)HTTP_SERVER_HEAD_BYTES_MAX : http_head_bytes_max(s)); /* fits, like all of these */
     return text;
 }
 
 const char *http_server_refusal(struct http_server *s, const struct http_asked *asked, const struct http_identity *who,
                                 struct buf *path, struct slice *ret_query, char text[256], int *ret_status)
 {
-    if (asked->line_bytes + asked->header_bytes > HTTP_SERVER_HEAD_BYTES_MAX)
+    if (asked->line_bytes + asked->header_bytes > http_head_bytes_max(s))
         return refuse_head(s, asked->line_bytes > asked->header_bytes, text, ret_status);
+    if (asked->target.size > HTTP_SERVER_HEAD_BYTES_MAX)
+        return refuse_head(s, true, text, ret_status);
     if (asked->body_too_large) {
         http_server_hit(s, HTTP_LIMIT_BODY_BYTES);
         *ret_status = 413;
@@ -130,8 +132,8 @@ const char *http_server_refusal(struct http_server *s, const struct http_asked *
     if (asked->too_many_headers) { /* left out, one of them might have been the one that says who asks */
         http_server_hit(s, HTTP_LIMIT_HEADERS);
         *ret_status = 431;
-        (void)snprintf(text, 256, HTTP_STATUS_TEXT("431", "BadRequest", "too many headers: limit is %d"),
-                       HTTP_SERVER_HEADERS_MAX);
+        (void)snprintf(text, 256, HTTP_STATUS_TEXT("431", "BadRequest", "too many headers: limit is %zu"),
+                       http_headers_max(s));
         return text;
     }
     if (who != NULL && who->status != 0) {

@@ -24,6 +24,10 @@ struct tls;
 #define HTTP_SERVER_DISCARD_BYTES                                                                                      \
     (64 * 1024 * 1024) /* of a body that is too large, read so that the answer is seen; then cut */
 
+/* With `large_heads`, as in Kubernetes. What exceeds the two bounds above counts like a body. */
+#define HTTP_SERVER_LARGE_HEADERS_MAX 16384
+#define HTTP_SERVER_LARGE_HEAD_BYTES_MAX (1024 * 1024) /* the request line keeps its bound */
+
 #define HTTP_SERVER_BODIES_BYTES (256 * 1024 * 1024) /* of all request bodies; beyond a caller's share: 429 */
 #define HTTP_SERVER_FREE_BODY_BYTES (16 * 1024)      /* of each connection, outside any share: Leases always fit */
 
@@ -64,6 +68,7 @@ struct http_server_options {
     struct tls *proxies;    /* its CA names front proxies, who say in headers whom they speak for: net_peer.proxy; a
                                certificate that only this one knows has no other name. NULL: there are none */
     size_t body_bytes_max;  /* 413 above; 0 means 3 MiB */
+    bool large_heads;       /* for users whose groups come in one header each */
     size_t connections_max; /* 0 means 16384 */
     size_t tunnels_max;     /* upgraded connections among them; 0 means 1024 */
     void (*on_request)(void *core, struct http_exchange *x); /* must answer it, now or later */
@@ -73,6 +78,9 @@ struct http_server_options {
     void (*identify)(void *core, const struct http_request *head, struct http_caller *ret);
     /* With `identify`: replaces on_request for a refused caller, whose request may lack its body. */
     void (*on_head_only)(void *core, struct http_exchange *x);
+    /* Called when a stream begins. True: its client may stop reading for as long as it likes, so the core must pause
+     * the source and limit the number of such streams. May be NULL. */
+    bool (*is_patient)(const struct http_exchange *x);
     size_t bodies_bytes_max; /* 0 means HTTP_SERVER_BODIES_BYTES */
     unsigned head_ms, body_ms, stall_ms;                        /* other times than the above, for tests; 0: those */
 };

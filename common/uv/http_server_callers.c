@@ -42,7 +42,7 @@ const struct http_caller *http_connection_caller(struct connection *c, const str
         fair_join(&s->connection_shares, slice_str(c->caller.name), c->caller.percent, &c->share);
         fair_force(&c->share, 1);
     }
-    if (cacheable) {
+    if (cacheable && credential.size <= HTTP_SERVER_HEAD_BYTES_MAX) { /* the copy is in nobody's share */
         c->caller_until_ms = now_ms + IDENTITY_MS;
         buf_reset(&c->credential);
         buf_append_slice(&c->credential, credential);
@@ -65,15 +65,58 @@ bool http_server_evict(struct http_server *s, size_t above)
     return true;
 }
 
+static void join_bodies(struct http_server *s, const struct http_caller *caller, struct fair_claim *claim)
+{
+    if (s->options.identify != NULL && caller->percent == FAIR_EXEMPT)
+        fair_join(&s->trusted_body_shares, slice_str(caller->name), FAIR_HALF, claim);
+    else
+        fair_join(&s->body_shares, slice_str(caller->name), caller->percent, claim);
+}
+
+/* Strangers have one share together, so they cannot take the room of a client that is already known. */
+static struct slice known_name(struct connection *c)
+{
+    const struct http_identity *who = http_connection_who(c);
+    if (who != NULL && who->status == 0)
+        return slice_str(who->peer.proxy != NULL ? who->peer.proxy : who->peer.common_name);
+    return c->caller.trust == HTTP_CALLER_AUTHENTICATED ? slice_str(c->caller.name) : UNIDENTIFIED;
+}
+
+bool http_head_hold(struct connection *c, struct fair_claim *claim, size_t bytes, size_t headers)
+{
+    const size_t free = HTTP_SERVER_HEAD_BYTES_MAX + HTTP_SERVER_HEADERS_MAX * sizeof(struct http_header);
+    const size_t size = MIN(bytes, http_head_bytes_max(c->server)) + headers * sizeof(struct http_header);
+    if (size <= free + claim->amount)
+        return true;
+
+    if (claim->holder == NULL)
+        fair_join(&c->server->body_shares, known_name(c), FAIR_HALF, claim);
+    if (fair_grow(claim, size - free - claim->amount))
+        return true;
+    http_server_hit(c->server, HTTP_LIMIT_BODY_SHARE);
+    return false;
+}
+
+bool http_head_charge(struct connection *c, struct fair_claim *claim, const struct http_request *head)
+{
+    const size_t held = claim->amount;
+    if (held == 0 || http_connection_caller(c, head)->trust != HTTP_CALLER_AUTHENTICATED)
+        return true;
+
+    join_bodies(c->server, &c->caller, claim);
+    if (fair_grow(claim, held))
+        return true;
+    fair_force(claim, held); /* until the refusal is sent */
+    http_server_hit(c->server, HTTP_LIMIT_BODY_SHARE);
+    return false;
+}
+
 bool http_body_charge(struct connection *c, struct http_body_charge *b, const struct http_request *head)
 {
     const struct http_caller *caller = http_connection_caller(c, head);
     const size_t held = b->share.amount;
     b->pending = caller->trust == HTTP_CALLER_PENDING;
-    if (c->server->options.identify != NULL && caller->percent == FAIR_EXEMPT)
-        fair_join(&c->server->trusted_body_shares, slice_str(caller->name), FAIR_HALF, &b->share);
-    else
-        fair_join(&c->server->body_shares, slice_str(caller->name), caller->percent, &b->share);
+    join_bodies(c->server, caller, &b->share);
     fair_force(&b->share, held);
     return c->server->options.identify == NULL || caller->trust != HTTP_CALLER_REFUSED;
 }

@@ -33,6 +33,7 @@ struct h1 {
     bool keeps;           /* keep the connection after this response */
     bool bare;            /* the response to a HEAD, which has no body */
     bool chunked, ended;  /* for a stream */
+    bool patient;         /* the stream's client may stop reading */
     bool draining;        /* the client may still be sending; that input is discarded */
     bool silent;          /* no such input arrived between two checks */
     bool left;            /* the client has closed its side or the connection */
@@ -41,6 +42,7 @@ struct h1 {
     size_t unsent; /* at the last check */
 
     struct buf path;
+    struct fair_claim head; /* held by a large head, for as long as the parser keeps its memory */
     struct http_body_charge body;
     size_t discarded;
     struct pieces pieces; /* body of the response */
@@ -65,7 +67,7 @@ static void expect_within(struct h1 *h, unsigned ms, enum http_server_limit why)
 static void expect_taken(struct h1 *h)
 {
     h->unsent = unsent(h);
-    expect_within(h, server_of(h)->options.stall_ms, HTTP_LIMIT_SLOW_READER);
+    expect_within(h, h->patient ? 0 : server_of(h)->options.stall_ms, HTTP_LIMIT_SLOW_READER);
 }
 
 static void go_on_soon(struct h1 *h) { loop_defer(&server_of(h)->env->loop, &h->go_on); }
@@ -203,7 +205,9 @@ static void begin(struct h1 *h, int status, const struct http_header *headers, s
 
 static void exchange_begin(struct http_exchange *x, int status, const struct http_header *headers, size_t n)
 {
-    begin(container_of(x, struct h1, x), status, headers, n, NULL);
+    struct h1 *h = container_of(x, struct h1, x);
+    h->patient = server_of(h)->options.is_patient != NULL && server_of(h)->options.is_patient(x);
+    begin(h, status, headers, n, NULL);
 }
 
 static void exchange_write_all(struct http_exchange *x, struct bytes *const *parts, size_t n)
@@ -394,6 +398,7 @@ static void check_head(struct h1 *h, size_t arrived)
     int status = 0;
     h->keeps = q->keeps_alive;
     h->bare = strcmp(q->method, "HEAD") == 0;
+    h->patient = false;
     TRANSITION(h->state, FROM(READS_HEAD), READS_BODY);
     expect_within(h, s->options.body_ms, HTTP_LIMIT_SLOW_BODY);
     buf_reset(&h->path);
@@ -410,6 +415,10 @@ static void check_head(struct h1 *h, size_t arrived)
         why = HTTP_STATUS_TEXT("400", "BadRequest", "missing required Host header");
     }
     r->path = buf_slice(&h->path);
+    if (why == NULL && !http_head_charge(h->connection, &h->head, r)) {
+        status = 429;
+        why = HTTP_STATUS_BUSY;
+    }
     if (why != NULL) {
         refuse(h, status, why, q->has_body && !expects);
     } else if (!q->has_body) {
@@ -443,6 +452,14 @@ static void refuse_unread(struct h1 *h, enum http1_event error)
     refuse(h, status, why, true);
 }
 
+static bool has_room(struct h1 *h)
+{
+    const struct http1_request *q = &h->in.request;
+    if (h->state == READS_BODY)
+        return http_body_hold(h->connection, &h->body, q->body.size);
+    return http_head_hold(h->connection, &h->head, q->line_bytes + q->header_bytes, q->header_count);
+}
+
 /* Parses the available bytes, and passes a complete request to the core. Returns the unused bytes. */
 static struct slice read_request(struct h1 *h, struct slice bytes)
 {
@@ -453,8 +470,7 @@ static struct slice read_request(struct h1 *h, struct slice bytes)
             http_connection_used(h->connection);
             expect_within(h, server_of(h)->options.head_ms, HTTP_LIMIT_SLOW_HEAD);
         }
-        if (h->state == READS_BODY && event <= HTTP1_WHOLE &&
-            !http_body_hold(h->connection, &h->body, h->in.request.body.size))
+        if (event <= HTTP1_WHOLE && !has_room(h))
             refuse(h, 429, HTTP_STATUS_BUSY, event != HTTP1_WHOLE);
         else if (event == HTTP1_WHOLE)
             hand_over(h, server_of(h)->options.on_request, buf_slice(&h->in.request.body));
@@ -581,6 +597,7 @@ static void on_close(struct net_conn *net, const struct err *why)
         h->tunnel->callbacks->on_close(h->tunnel);
     }
     fair_leave(&h->tunnel_share);
+    fair_leave(&h->head);
     http_body_discharge(c, &h->body);
     loop_undefer(&c->server->env->loop, &h->go_on);
     loop_undefer(&c->server->env->loop, &h->flush);
@@ -603,7 +620,7 @@ static void h1_begin(struct connection *c)
     c->net.data = h;
     deferred_init(&h->go_on, go_on);
     deferred_init(&h->flush, flush_later);
-    http1_init(&h->in, &(struct http1_limits){HTTP_SERVER_HEAD_BYTES_MAX, HTTP_SERVER_HEADERS_MAX,
+    http1_init(&h->in, &(struct http1_limits){http_head_bytes_max(c->server), http_headers_max(c->server),
                                               c->server->options.body_bytes_max});
     expect_within(h, c->server->options.head_ms, HTTP_LIMIT_SLOW_HEAD);
 }
@@ -613,6 +630,10 @@ static void h1_look(struct connection *c, uint64_t now_ms)
     struct h1 *h = c->speaker;
     if (h->state == READS_BODY && h->body.pending && !http_body_charge(c, &h->body, &h->x.request))
         hand_over_head(h, true);
+    if (h->head.amount > 0 && h->state == READS_HEAD && !h->in.begun) {
+        http1_forget_head(&h->in);
+        fair_leave(&h->head);
+    }
     if (h->deadline_ms == 0)
         return;
     if (h->why == HTTP_LIMIT_SLOW_READER && unsent(h) < h->unsent)

@@ -17,7 +17,7 @@
 #define LIFE_MIN_MS (15 * 60 * 1000)
 #define LIFE_MORE_MS (15 * 60 * 1000) /* the random addition, so that clients do not all move at once */
 #define HEAD_BYTES 480                /* size of a head's texts; a watch holds them until it ends */
-#define HEADERS_STEP 8                /* most clients send six or seven, and idle watches hold theirs */
+#define HEADERS_FIRST 8               /* most clients send six or seven, and idle watches hold theirs */
 
 struct h2 {
     struct connection *connection;
@@ -38,9 +38,12 @@ struct stream {
     struct http_header *headers;
     size_t header_count;
     struct buf path, body;
+    struct fair_claim head; /* held by a large head */
     struct http_body_charge charge;
     enum { STREAM_READING, STREAM_HANDED, STREAM_BEGUN, STREAM_OVER } state;
     bool is_head;
+    bool lacks_room;      /* for the rest of its head */
+    bool is_patient;      /* its client may stop reading */
     uint64_t deadline_ms; /* for the rest of the request, or for reading some of the response; 0: none */
     size_t unsent;        /* at the last check */
 };
@@ -116,7 +119,7 @@ static void response(struct stream *s, int status, const struct http_header *hea
 static void expect_taken(struct stream *s)
 {
     s->unsent = http2_exchange_unsent(&s->exchange);
-    s->deadline_ms = clock_monotonic_ms(&s->server->env->clock) + s->server->options.stall_ms;
+    s->deadline_ms = s->is_patient ? 0 : clock_monotonic_ms(&s->server->env->clock) + s->server->options.stall_ms;
 }
 
 static void exchange_respond(struct http_exchange *x, int status, const struct http_header *headers, size_t n,
@@ -143,6 +146,7 @@ static void exchange_begin(struct http_exchange *x, int status, const struct htt
 {
     struct stream *s = of_exchange(x);
     TRANSITION(s->state, FROM(STREAM_HANDED), STREAM_BEGUN);
+    s->is_patient = s->server->options.is_patient != NULL && s->server->options.is_patient(x);
     response(s, status, headers, n, NULL, false);
 }
 
@@ -245,18 +249,20 @@ static void identify(struct stream *s)
 
 static void add_header(struct stream *s, struct slice name, struct slice value)
 {
-    s->requested.too_many_headers = s->requested.too_many_headers || s->header_count == HTTP_SERVER_HEADERS_MAX;
+    s->requested.too_many_headers = s->requested.too_many_headers || s->header_count == http_headers_max(s->server);
     if (s->requested.too_many_headers)
         return;
-    if (s->header_count % HEADERS_STEP == 0)
-        s->headers = mem_realloc(s->headers, (s->header_count + HEADERS_STEP) * sizeof s->headers[0]);
+    const size_t n = s->header_count;
+    if (n == 0 || (n >= HEADERS_FIRST && (n & (n - 1)) == 0)) /* full: the capacity doubles */
+        s->headers = mem_realloc(s->headers, MAX(2 * n, (size_t)HEADERS_FIRST) * sizeof s->headers[0]);
     s->headers[s->header_count++] = (struct http_header){arena_slice(&s->texts, name), arena_slice(&s->texts, value)};
 }
 
 static void on_header(struct http2_exchange *x, struct slice name, struct slice value)
 {
     struct stream *s = of_http2(x);
-    if (x->header_bytes > HTTP_SERVER_HEAD_BYTES_MAX) /* it will be refused for that */
+    s->lacks_room = s->lacks_room || !http_head_hold(connection_of(s), &s->head, x->header_bytes, s->header_count);
+    if (s->lacks_room || x->header_bytes > http_head_bytes_max(s->server)) /* it will be refused for that */
         return;
     if (slice_is(name, ":method"))
         s->method = arena_slice(&s->texts, value);
@@ -272,7 +278,11 @@ static void on_headers_end(struct http2_exchange *x)
 {
     struct stream *s = of_http2(x);
     s->deadline_ms = clock_monotonic_ms(&s->server->env->clock) + s->server->options.body_ms;
-    if (read_head(s))
+    if (!s->lacks_room && !read_head(s))
+        return;
+    if (s->lacks_room || !http_head_charge(connection_of(s), &s->head, &s->x.request))
+        refuse(s, 429, HTTP_STATUS_BUSY);
+    else
         identify(s);
 }
 
@@ -323,6 +333,7 @@ static void on_gone(struct http2_exchange *x)
     list_remove(&s->link);
     arena_clear(&s->texts);
     mem_free(s->headers);
+    fair_leave(&s->head);
     buf_release(&s->path);
     drop_body(s);
     mem_free(s);
@@ -383,8 +394,12 @@ static void h2_begin(struct connection *c)
     struct env *env = c->server->env;
     struct h2 *h = NEW(struct h2);
     h->connection = c;
-    h->serving = (struct http2_serving){
-        .begin = on_begin, .over = on_over, .limit = on_limit, .silent_ms = HTTP_SERVER_IDLE_S * 1000 / 2};
+    h->serving =
+        (struct http2_serving){.begin = on_begin,
+                               .over = on_over,
+                               .limit = on_limit,
+                               .silent_ms = HTTP_SERVER_IDLE_S * 1000 / 2,
+                               .more_header_bytes = http_head_bytes_max(c->server) - HTTP_SERVER_HEAD_BYTES_MAX};
     h->retire_ms = clock_monotonic_ms(&env->clock) + LIFE_MIN_MS + random_below(&env->random, LIFE_MORE_MS);
     list_init(&h->streams);
     c->speaker = h;

@@ -96,6 +96,21 @@ bool http_body_charge(struct connection *c, struct http_body_charge *b, const st
 bool http_body_hold(struct connection *c, struct http_body_charge *b, size_t bytes); /* in all; false: too many */
 void http_body_discharge(struct connection *c, struct http_body_charge *b);
 
+static inline size_t http_head_bytes_max(const struct http_server *s)
+{
+    return s->options.large_heads ? HTTP_SERVER_LARGE_HEAD_BYTES_MAX : HTTP_SERVER_HEAD_BYTES_MAX;
+}
+
+static inline size_t http_headers_max(const struct http_server *s)
+{
+    return s->options.large_heads ? HTTP_SERVER_LARGE_HEADERS_MAX : HTTP_SERVER_HEADERS_MAX;
+}
+
+/* A large head takes from the bodies' pool: first from the connection's share, and once it is complete from its
+ * caller's. `bytes` and `headers` are what is kept of it so far. False: beyond the share. */
+bool http_head_hold(struct connection *c, struct fair_claim *claim, size_t bytes, size_t headers);
+bool http_head_charge(struct connection *c, struct fair_claim *claim, const struct http_request *head);
+
 /* http_server_accept.c: connections are accepted from now on, if they were not since one could not be. */
 void http_server_accept(struct http_server *s);
 struct connection *http_connection_new(struct http_server *s);

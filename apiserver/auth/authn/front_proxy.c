@@ -20,13 +20,26 @@ static bool allowed(const struct front_proxy *p, const char *name)
     return found;
 }
 
+static bool is_listed(const char *list, struct slice header, bool by_prefix)
+{
+    for (struct slice rest = slice_str(list); rest.size > 0;) {
+        const struct slice name = slice_trim(slice_cut(&rest, ','));
+        const struct slice compared = by_prefix ? slice_of(header.data, MIN(header.size, name.size)) : header;
+        if (name.size > 0 && same_name(name, compared))
+            return true;
+    }
+    return false;
+}
+
 bool front_proxy_uid_headers_fit(const struct front_proxy *p)
 {
-    struct slice rest = slice_str(p->uid_headers);
-    bool found = rest.size == 0;
-    while (rest.size > 0 && !found)
-        found = same_name(slice_trim(slice_cut(&rest, ',')), SLICE("X-Remote-Uid"));
-    return found;
+    return slice_str(p->uid_headers).size == 0 || is_listed(p->uid_headers, SLICE("X-Remote-Uid"), false);
+}
+
+bool front_proxy_names_user(const struct front_proxy *p, struct slice header)
+{
+    return is_listed(p->group_headers, header, false) || is_listed(p->user_headers, header, false) ||
+           is_listed(p->uid_headers, header, false) || is_listed(p->extra_prefixes, header, true);
 }
 
 /* The first header of the list that has a value. */

@@ -17,6 +17,8 @@ struct front_proxy {
 /* Aggregated servers receive the list, and get the uid in X-Remote-Uid. So a list must contain that name. */
 bool front_proxy_uid_headers_fit(const struct front_proxy *p);
 
+bool front_proxy_names_user(const struct front_proxy *p, struct slice header); /* it is in one of the four lists */
+
 /* The user in the headers. Its strings borrow from the request or are allocated in `d`. ERR_NOT_FOUND: the peer is
  * not a proxy, or names no user. ERR_UNAUTHORIZED: the proxy is not allowed. */
 int front_proxy_user(const struct front_proxy *p, const struct http_request *q, struct json_doc *d, struct user *ret,

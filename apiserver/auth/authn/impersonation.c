@@ -15,6 +15,8 @@
 #define AUTHENTICATION "authentication.k8s.io"
 #define NODE_PREFIX "system:node:"
 #define MANY_VALUES 4 /* for this many groups or extra values, a permission on the name "*" is tried first */
+#define GROUP_RESPONSES_KEPT 16
+#define EXTRA_KEYS_MAX 128 /* each header's key is compared with all earlier ones, before any permission is checked */
 
 /* One attempt to authorize the impersonation. */
 struct attempt {
@@ -98,12 +100,27 @@ static int require_name(const struct attempt *t)
     return require(t, &a, NULL);
 }
 
+/* A webhook is asked about each group, and the request restarts after each response. It continues with the group at
+ * `next` if the responses about earlier ones have become many. */
+static void note_allowed(struct pending_webhooks *asked, struct group_progress *progress, size_t next)
+{
+    if (asked->missing != NULL || asked->is_cut || asked->count < progress->first + GROUP_RESPONSES_KEPT)
+        return;
+    progress->allowed = next;
+    pending_webhooks_keep(asked, progress->first);
+}
+
 static int require_groups(const struct attempt *t)
 {
     struct attributes a = about(t, "groups", SLICE("*"));
     const bool all = t->constrained && t->wanted->group_count >= MANY_VALUES && allows(t, &a);
+    struct pending_webhooks *asked = &t->r->asked;
+    struct group_progress *progress = &asked->groups[t->constrained];
+    if (!progress->has_begun && asked->missing == NULL)
+        *progress = (struct group_progress){.first = asked->count, .has_begun = true};
+
     int code = 0;
-    for (size_t i = 0; i < t->wanted->group_count && code == 0; i++) {
+    for (size_t i = progress->allowed; i < t->wanted->group_count && code == 0; i++) {
         const char *why = NULL;
         a.name = t->wanted->groups[i];
         if (t->constrained && a.name.size == 0)
@@ -111,6 +128,8 @@ static int require_groups(const struct attempt *t)
         if (t->constrained && slice_is(a.name, "system:masters"))
             why = "impersonating the system:masters group is not allowed";
         code = all && why == NULL && json_utf8(a.name) ? 0 : require(t, &a, why);
+        if (code == 0)
+            note_allowed(asked, progress, i + 1);
     }
     return code;
 }
@@ -292,6 +311,9 @@ static int read_groups_and_extra(struct api_request *r, struct user *wanted)
         if (is_extra(h)) {
             wanted->extra = extra = extra != NULL ? extra : json_new_object(r->doc);
             (void)user_add_extra(r->doc, extra, slice_from(h->name, strlen(EXTRA_HEADER)), h->value); /* key unused */
+            if (json_size(extra) > EXTRA_KEYS_MAX)
+                return failure_set(&r->failure, ERR_BAD_REQUEST, "cannot impersonate more than %d keys of extra",
+                                   EXTRA_KEYS_MAX);
         } else if (http_header_is(h, "Impersonate-Group")) {
             if (wanted->group_count == USER_GROUPS_MAX - 1) /* one more comes with every user */
                 return failure_set(&r->failure, ERR_BAD_REQUEST, "cannot impersonate more than %d groups",

@@ -308,7 +308,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     if (x == NULL)
         return 0;
     x->header_bytes += name_size + value_size;
-    if (x->header_bytes > HTTP2_HEADER_BYTES_MAX) {
+    if (x->header_bytes > HTTP2_HEADER_BYTES_MAX + x->serving->more_header_bytes) {
         http2_hit(arg, HTTP2_LIMIT_HEADER_BYTES);
         http2_reset(x, NGHTTP2_ENHANCE_YOUR_CALM);
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* the rest is skipped */
@@ -410,9 +410,10 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, 
 
 static void *session_new(struct http2_serving *s)
 {
-    static const nghttp2_settings_entry settings[] = {{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, HTTP2_STREAMS_MAX},
-                                                      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTP2_STREAM_WINDOW},
-                                                      {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTP2_HEADER_BYTES_MAX}};
+    const nghttp2_settings_entry settings[] = {
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, HTTP2_STREAMS_MAX},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTP2_STREAM_WINDOW},
+        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, (uint32_t)(HTTP2_HEADER_BYTES_MAX + s->more_header_bytes)}};
     nghttp2_session_callbacks *callbacks;
     nghttp2_session *session;
     nghttp2_option *options;
@@ -429,7 +430,7 @@ static void *session_new(struct http2_serving *s)
     nghttp2_option_set_max_send_header_block_length(options, (size_t)2 * HTTP2_HEADER_BYTES_MAX);
     nghttp2_option_set_no_auto_ping_ack(options, 1);
     nghttp2_option_set_max_outbound_ack(options, HTTP2_UNREAD_ACKS_MAX);
-    nghttp2_option_set_max_continuations(options, HTTP2_CONTINUATIONS_MAX);
+    nghttp2_option_set_max_continuations(options, HTTP2_CONTINUATIONS_MAX + s->more_header_bytes / FRAME_BYTES);
     /* A client that closes its watches would hit nghttp2's limit of 1000 and then 33 a second. guard.c has our
      * limit. */
     nghttp2_option_set_stream_reset_rate_limit(options, UINT32_MAX, UINT32_MAX);

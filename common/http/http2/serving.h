@@ -60,7 +60,8 @@ struct http2_serving {
     bool takes_any_header;                 /* also invalid ones: etcd's clients send an invalid ":authority" */
     void (*over)(struct http2_serving *s); /* close the connection: it is finished, or the client broke the protocol */
     void (*limit)(struct http2_serving *s, enum http2_limit which); /* a limit was hit, for metrics; may be NULL */
-    unsigned silent_ms; /* then http2_serving_look sends a PING and waits as long again */
+    unsigned silent_ms;       /* then http2_serving_look sends a PING and waits as long again */
+    size_t more_header_bytes; /* that a request may have beyond HTTP2_HEADER_BYTES_MAX */
 
     struct env *env; /* this and what follows is of this room */
     struct net_conn *conn;

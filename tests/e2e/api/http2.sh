@@ -41,7 +41,13 @@ kill "$watch"
 wait "$watch" 2>/dev/null
 
 step "bounds and strangers"
-expect "a head that is too long" '^2 431$' "$(two -o /dev/null -w "$told" -H "X-Long: $(head -c 50000 /dev/zero | tr '\0' x)" "$maps")"
+expect "a path that is too long" '^2 414$' \
+    "$(two -o /dev/null -w "$told" "$maps?$(head -c 50000 /dev/zero | tr '\0' x)")"
+mapfile -t groups < <(seq -f '--as-group=a-group-of-the-directory-%g' 5000)
+for disabled in '' true; do
+    expect "5000 groups, with DISABLE_HTTP2=$disabled" '^5001$' "$(DISABLE_HTTP2=$disabled \
+        kubectl auth whoami --as jane "${groups[@]}" -o json | jq '.status.userInfo.groups | length')"
+done
 head -c 4000000 /dev/zero >"$work/large"
 expect "a body that is too large" 'Request entity too large.* 2 413$' "$(two -w " $told" --data-binary "@$work/large" "$maps" | tr '\n' ' ')"
 expect "nobody" '"code": 403' "$(curl -sk --http2 "$maps")"

@@ -2,6 +2,7 @@
  * last test names the rows for which none does. Those of the front (http_limits_test.c meets them) are counted by the
  * apiserver. */
 #include "tests/support/api/api_fixture.h"
+#include "tests/support/api/fake_node.h"
 
 #include <malloc.h>
 
@@ -627,22 +628,6 @@ static void long_warnings(void **state)
     buf_release(&body);
 }
 
-/* A node that says more than a reader takes. */
-struct fake_node {
-    struct http_call *call;
-    bool canceled;
-};
-
-static void fake_start(void *impl, struct http_call *c) { ((struct fake_node *)impl)->call = c; }
-
-static void fake_cancel(void *impl, struct http_call *c)
-{
-    ((struct fake_node *)impl)->canceled = true;
-    c->done(c, ERR_CANCELED, NULL); /* the real one answers a turn later; the core calls this from a turn of its own */
-}
-
-static const struct http_client_ops fake_ops = {fake_start, fake_cancel};
-
 static void make_running_pod(struct fixture *f)
 {
     assert_int_equal(ask(f, "POST /api/v1/nodes",
@@ -663,26 +648,32 @@ static void make_running_pod(struct fixture *f)
                      200);
 }
 
-static void log_reader(void **state)
+static void a_slow_reader_pauses_the_log(void **state)
 {
     struct fixture *f = *state;
-    struct fake_node node = {.call = NULL};
+    struct fake_node node;
     struct client c = {.status = 0};
-    f->d.env.http = (struct http_client){&fake_ops, &node};
+    fake_node_init(&node, f);
     make_running_pod(f);
     client_send(f, &c, "GET /api/v1/namespaces/default/pods/p/log?follow=true", NULL, NULL, SLICE(""));
-    node.call->http_status = 200;
-    node.call->on_data(node.call, SLICE("line\n"));
-    c.x.pending_bytes = 8 * STREAM_WINDOW_BYTES;
-    node.call->on_data(node.call, SLICE("just so\n"));
-    assert_false(c.ended);
-    c.x.pending_bytes++;
-    node.call->on_data(node.call, SLICE("too much\n"));
-    assert_true(c.ended && !c.clean);
-    assert_string_equal(c.answer.data, "line\njust so\n");
-    direct_run_ms(&f->d, 10);
-    assert_true(node.canceled);
-    assert_hits(f, LIMIT_LOG_READER, 1);
+    fake_node_send(&node, FAKE_NODE_CHUNKED "2\r\n1\n\r\n");
+    assert_true(api_is_patient(&c.x));
+    assert_false(node.is_paused);
+
+    c.x.pending_bytes = 9 * STREAM_WINDOW_BYTES;
+    fake_node_send(&node, "2\r\n2\n\r\n");
+    assert_true(node.is_paused && !c.ended);
+    c.x.pending_bytes = 0;
+    c.x.drained(&c.x);
+    assert_false(node.is_paused);
+
+    c.x.pending_bytes = 2;
+    fake_node_send(&node, "2\r\n3\n\r\n0\r\n\r\n");
+    assert_true(node.conn == NULL && !c.ended); /* it keeps its share while the end is unread */
+    c.x.pending_bytes = 0;
+    c.x.drained(&c.x);
+    assert_true(c.ended && c.clean);
+    assert_string_equal(c.answer.data, "1\n2\n3\n");
     client_release(&c);
 }
 
@@ -793,7 +784,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(fresh_wait, setup, teardown),
         cmocka_unit_test_setup_teardown(warnings, setup, teardown),
         cmocka_unit_test_setup_teardown(long_warnings, setup, teardown),
-        cmocka_unit_test_setup_teardown(log_reader, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_slow_reader_pauses_the_log, setup, teardown),
         cmocka_unit_test_setup_teardown(node_streams, setup_small, teardown),
         cmocka_unit_test_setup_teardown(write_budget, setup, teardown),
         cmocka_unit_test_setup_teardown(watched_terms, setup, teardown),

@@ -355,7 +355,7 @@ static void test_many_groups(void **state)
         for (size_t n = 0; code == 0 && n < counts[i]; n++) {
             char name[32];
             (void)snprintf(name, sizeof name, "group-%zu", n); /* it fits */
-            assert_true(user_in_group(&u, slice_str(name)));
+            assert_slice_equal(u.groups[n], name);
         }
         assert_true(code != 0 || u.group_count == counts[i]);
         buf_release(&json);

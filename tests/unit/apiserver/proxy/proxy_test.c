@@ -88,16 +88,25 @@ static void what_passes(void **state)
                                       {SLICE("x-mine"), SLICE("1")},
                                       {SLICE("Authorization"), SLICE("Bearer t")},
                                       {SLICE("Impersonate-User"), SLICE("u")},
+                                      {SLICE("x-remote-group"), SLICE("g")},
+                                      {SLICE("Team-A"), SLICE("a")},
                                       {SLICE("Cookie"), SLICE("c")},
                                       {SLICE("Accept"), SLICE("text/html")},
                                       {SLICE("Accept-Encoding"), SLICE("gzip")},
                                       {SLICE("X-Bad"), SLICE("a\rb")},
                                       {SLICE("Transfer-Encoding"), SLICE("chunked")}};
     struct http_request q = {.headers = all, .header_count = ARRAY_LEN(all)};
-    struct http_header got[ARRAY_LEN(all)];
-    assert_int_equal(proxy_request_headers(&q, got, ARRAY_LEN(got)), 2);
+    struct http_header got[PROXY_HEADERS_MAX], many[PROXY_HEADERS_MAX + 1];
+    size_t count;
+    assert_true(proxy_request_headers(&q, &(struct front_proxy){.extra_prefixes = "X-A-, team-"}, got, &count));
+    assert_int_equal(count, 2);
     assert_true(slice_is(got[0].name, "Cookie") && slice_is(got[1].name, "Accept"));
-    assert_int_equal(proxy_request_headers(&q, got, 1), 1);
+    for (size_t i = 0; i < ARRAY_LEN(many); i++)
+        many[i] = (struct http_header){SLICE("Team"), SLICE("a")};
+    q = (struct http_request){.headers = many, .header_count = ARRAY_LEN(many)};
+    assert_false(proxy_request_headers(&q, NULL, got, &count)); /* none is dropped silently */
+    assert_true(proxy_request_headers(&q, &(struct front_proxy){.group_headers = "Team"}, got, &count));
+    assert_int_equal(count, 0);
     struct buf text = {0};
     proxy_encode_path(SLICE("/a b/\r\n?#%:x@y"), &text);
     assert_string_equal(text.data, "/a%20b/%0D%0A%3F%23%25:x@y");

@@ -1,6 +1,7 @@
 /* A watch by WebSocket over a tunnel that the test carries: the handshake, frames, back-pressure, and who ends it how.
  */
 #include "tests/support/api/api_fixture.h"
+#include "tests/support/api/fake_node.h"
 
 #include "apiserver/fields/limits.h"
 #include "apiserver/request/request.h"
@@ -266,10 +267,6 @@ static void handshakes_refused(void **state)
 
 /* --- logs --- */
 
-static void node_start(void *impl, struct http_call *c) { *(struct http_call **)impl = c; }
-static void node_cancel(void *impl, struct http_call *c) { (void)impl, (void)c; }
-static const struct http_client_ops node_ops = {node_start, node_cancel};
-
 /* A log's pieces are binary frames, or base64 in text for who asks so; an empty one is an end. */
 static void logs_are_frames(void **state)
 {
@@ -281,8 +278,8 @@ static void logs_are_frames(void **state)
                  {"binary.k8s.io", "binary.k8s.io", "hi\n", "hi\n", WEBSOCKET_BINARY},
                  {"base64.binary.k8s.io", "base64.binary.k8s.io", "hi\n", "aGkK", WEBSOCKET_TEXT},
                  {"binary.k8s.io", "binary.k8s.io", NULL, NULL, WEBSOCKET_BINARY}};
-    struct http_call *call = NULL;
-    f->d.env.http = (struct http_client){&node_ops, &call};
+    struct fake_node node;
+    fake_node_init(&node, f);
     assert_int_equal(ask(f, "POST /api/v1/nodes",
                          "{\"metadata\":{\"name\":\"n\"},\"status\":{\"addresses\":[{\"type\":\"InternalIP\",\"address\":"
                          "\"10.0.0.9\"}],\"daemonEndpoints\":{\"kubeletEndpoint\":{\"Port\":10250}}}}", NULL, NULL), 201);
@@ -295,12 +292,13 @@ static void logs_are_frames(void **state)
         struct viewer v = {.refusal = 0};
         struct websocket_message m;
         viewer_open(f, &v, "GET /api/v1/namespaces/default/pods/p/log", cases[i].protocols);
-        assert_non_null(call);
-        call->http_status = 200;
-        if (cases[i].piece != NULL)
-            call->on_data(call, slice_str(cases[i].piece));
-        call->done(call, 0, NULL);
-        direct_run_ms(&f->d, 1);
+        fake_node_send(&node, FAKE_NODE_CHUNKED);
+        if (cases[i].piece != NULL) {
+            fake_node_send(&node, "3\r\n");
+            fake_node_send(&node, cases[i].piece);
+            fake_node_send(&node, "\r\n");
+        }
+        fake_node_send(&node, "0\r\n\r\n");
         assert_string_equal(v.protocol.data, cases[i].agreed);
         if (cases[i].piece != NULL) {
             assert_int_equal(websocket_next(&v.peer, &m, NULL), 1);
@@ -310,7 +308,6 @@ static void logs_are_frames(void **state)
         sees_close(&v, WEBSOCKET_NORMAL);
         viewer_gone(f, &v);
         viewer_release(&v);
-        call = NULL;
     }
 }
 

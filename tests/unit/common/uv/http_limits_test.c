@@ -34,6 +34,7 @@ struct fixture {
     const char *other_text; /* what each of them sends, and is answered */
     bool others_stay;       /* until the answer is there */
     int rests_ms;           /* before it reads on, once */
+    int pieces;             /* of /flood, at least */
     size_t received;        /* after that */
     char answer[4096];
     atomic_bool done;
@@ -88,7 +89,7 @@ static void on_request(void *core, struct http_exchange *x)
     char *zeros = mem_zalloc(PIECE_BYTES);
     struct bytes *piece = bytes_new(slice_of(zeros, PIECE_BYTES));
     http_begin(x, 200, NULL, 0);
-    for (int i = 0; i < (f->rests_ms > 0 ? 1 : 24); i++)
+    for (int i = 0; i < MAX(f->pieces, f->rests_ms > 0 ? 1 : 24); i++)
         http_write(x, piece);
     bytes_unref(piece);
     mem_free(zeros);
@@ -295,7 +296,7 @@ static void too_long_a_path(void **state)
     struct fixture *f = *state;
     ask_head(f, "/x", true, HTTP_SERVER_HEAD_BYTES_MAX + 1);
     expect_refused(f, "HTTP/1.1 414 ",
-                   "\"message\":\"request URI too long: limit is " LIMIT " bytes with the headers\",\"reason\":"
+                   "\"message\":\"request URI too long: limit is " LIMIT " bytes\",\"reason\":"
                    "\"BadRequest\",\"code\":414}");
     assert_hit(f, HTTP_LIMIT_HEADER_BYTES);
 }
@@ -307,6 +308,56 @@ static void far_too_large_a_header(void **state)
     ask_head(f, "/a/path/of/some/length", false, 16 * HTTP_SERVER_HEAD_BYTES_MAX);
     assert_hit(f, HTTP_LIMIT_HEADER_BYTES);
     expect_refused(f, "HTTP/1.1 431 ", "request header fields too large");
+}
+
+static void ask_with_groups(struct fixture *f, size_t count, size_t pool_bytes)
+{
+    SCOPED(buf_release) struct buf text = {0};
+    buf_append_str(&text, "GET /x HTTP/1.1\r\nHost: x\r\nConnection: close\r\n");
+    for (size_t i = 0; i < count; i++)
+        buf_printf(&text, "Impersonate-Group: a-group-of-the-directory-%zu\r\n", i);
+    buf_append_str(&text, "\r\n");
+    ask(f, (struct http_server_options){.large_heads = true, .bodies_bytes_max = pool_bytes}, text.data, true);
+}
+
+static void a_large_head(void **state)
+{
+    struct fixture *f = *state;
+    ask_with_groups(f, HTTP_SERVER_LARGE_HEADERS_MAX - 2, 0);
+    assert_memory_equal(f->answer, "HTTP/1.1 200 ", 13);
+}
+
+static void too_many_headers_for_a_large_head(void **state)
+{
+    ask_with_groups(*state, HTTP_SERVER_LARGE_HEADERS_MAX - 1, 0);
+    expect_refused(*state, "HTTP/1.1 431 ", "too many headers: limit is 16384");
+}
+
+static void a_large_head_beyond_the_share(void **state)
+{
+    ask_with_groups(*state, 4000, 256 * 1024);
+    expect_refused(*state, "HTTP/1.1 429 ", "Too many requests");
+    assert_hit(*state, HTTP_LIMIT_BODY_SHARE);
+}
+
+static void a_small_head_needs_no_share(void **state)
+{
+    struct fixture *f = *state;
+    ask_with_groups(f, 200, 1);
+    assert_memory_equal(f->answer, "HTTP/1.1 200 ", 13);
+}
+
+static bool is_patient(UNUSED const struct http_exchange *x) { return true; }
+
+static void a_patient_stream_waits_for_its_reader(void **state)
+{
+    struct fixture *f = *state;
+    f->rests_ms = 500;
+    f->pieces = 24;
+    ask(f, (struct http_server_options){.stall_ms = 50, .is_patient = is_patient},
+        "GET /flood HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", true);
+    assert_true(f->received + sizeof f->answer > 24 * PIECE_BYTES);
+    assert_int_equal(f->hits[HTTP_LIMIT_SLOW_READER], 0);
 }
 
 static void too_many_tunnels(void **state)
@@ -462,6 +513,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(too_large_a_header, setup, teardown),
         cmocka_unit_test_setup_teardown(too_long_a_path, setup, teardown),
         cmocka_unit_test_setup_teardown(far_too_large_a_header, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_large_head, setup, teardown),
+        cmocka_unit_test_setup_teardown(too_many_headers_for_a_large_head, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_large_head_beyond_the_share, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_small_head_needs_no_share, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_patient_stream_waits_for_its_reader, setup, teardown),
         cmocka_unit_test_setup_teardown(too_many_tunnels, setup, teardown),
         cmocka_unit_test_setup_teardown(too_large_a_body_is_told_before_it_is_sent, setup, teardown),
         cmocka_unit_test_setup_teardown(two_lengths, setup, teardown),
