@@ -87,12 +87,19 @@ static const struct cel_type *open_text(struct arena *a)
     return sized(a, cel_type_plain(CEL_STRING), REQUEST_BYTES_MAX - 2, 2);
 }
 
-static const struct cel_type *metadata_type(struct arena *a)
+static const struct cel_type *name_type(struct arena *a, const struct json *schema, uint64_t characters)
+{
+    return sized(a, cel_type_plain(CEL_STRING), MIN(bound(schema, "maxLength", characters), characters) * 4, 2);
+}
+
+/* `declared` are the properties of the schema's own metadata, and may be NULL. */
+static const struct cel_type *metadata_type(struct arena *a, const struct json *declared)
 {
     struct cel_type *t = arena_alloc(a, sizeof *t);
     struct cel_field *fields = arena_alloc(a, 2 * sizeof *fields);
-    fields[0] = (struct cel_field){.name = "name", .type = open_text(a)};
-    fields[1] = (struct cel_field){.name = "generateName", .type = open_text(a)};
+    fields[0] = (struct cel_field){.name = "name", .type = name_type(a, json_get(declared, "name"), 253)};
+    fields[1] =
+        (struct cel_field){.name = "generateName", .type = name_type(a, json_get(declared, "generateName"), 252)};
     *t = (struct cel_type){.kind = CEL_OBJECT, .name = "object", .fields = fields, .fields_count = 2, .bytes_min = 2};
     return t;
 }
@@ -141,7 +148,8 @@ static const struct cel_type *object_type(struct arena *a, const struct json *sc
     if (implicit_meta) {
         fields[n++] = (struct cel_field){.name = "apiVersion", .type = open_text(a)};
         fields[n++] = (struct cel_field){.name = "kind", .type = open_text(a)};
-        fields[n++] = (struct cel_field){.name = "metadata", .type = metadata_type(a)};
+        fields[n++] = (struct cel_field){.name = "metadata",
+                                         .type = metadata_type(a, json_at(properties, "metadata.properties"))};
     }
     while (json_next(&i))
         if (!implicit_meta || !custom_is_meta(i.key))

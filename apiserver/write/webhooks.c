@@ -468,10 +468,11 @@ bool webhooks_spare_lease(const struct api_request *r)
     return write_is_keelson_record(r);
 }
 
+/* Reviews are exempt, so that a dead webhook does not stop authentication and authorization. */
 bool webhooks_exist(const struct api_request *r, bool mutating)
 {
     const struct kind *k = kind_of(mutating);
-    return !webhooks_spare_lease(r) && !repair_publishes_masters(r) && view_has(r, k) &&
+    return r->write->unstored != r->route.kind && !webhooks_spare_lease(r) && !repair_publishes_masters(r) && view_has(r, k) &&
            strcmp(r->route.kind->group, k->group) != 0 &&
            admission_plugin_runs(r->api->plugins, mutating ? "MutatingAdmissionWebhook" : "ValidatingAdmissionWebhook");
 }

@@ -809,6 +809,10 @@ static void decide_on(struct api_request *r, struct slice old, int64_t revision,
     struct write *w = r->write;
     if (w->collection && collection_skips(r, old, revision, as_read))
         return;
+    if (w->ignores_read_error && old.data != NULL) {
+        write_refuse_readable(r);
+        return;
+    }
     w->exists = old.data != NULL;
     w->old_bytes = old.size;
     w->unread_is_stored = !as_read;

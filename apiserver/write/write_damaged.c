@@ -26,11 +26,8 @@ static void deleted(struct api_request *r, struct store_call *call, int status, 
 
 static int check_unsafe_delete(struct api_request *r)
 {
-    const struct delete_options *o = &r->write->options;
     struct ruling ruling = {.brief = true};
     failure_release(&r->failure);
-    if (o->uid.size > 0 || o->resource_version.size > 0)
-        return failure_set(&r->failure, ERR_BAD_REQUEST, "a corrupt object cannot be deleted with preconditions");
     const int code = authorize_verb(r->api->authorizer, &r->user, &r->route, &r->x->request,
                                     "unsafe-delete-ignore-read-errors", &ruling, &r->failure);
     ruling_release(&ruling);
@@ -51,10 +48,31 @@ void write_damaged_target(struct api_request *r, int64_t revision)
 {
     struct write *w = r->write;
     w->revision = revision;
-    if (!w->ignores_read_error || w->collection || w->evicting || check_unsafe_delete(r) != 0)
+    if (!w->ignores_read_error || check_unsafe_delete(r) != 0)
         request_fail(r);
     else
         request_confirm(r, w->dry_run ? respond_deleted : delete_target);
+}
+
+void write_refuse_readable(struct api_request *r)
+{
+    if (r->write->from_cache) { /* the store may have another value */
+        write_load_from_store(r);
+        return;
+    }
+
+    SCOPED(buf_release) struct buf resource = {0};
+    const struct slice name = buf_slice(&r->write->name);
+    kind_resource_text(r->route.kind, &resource);
+    if (check_unsafe_delete(r) == 0) {
+        failure_about(&r->failure, r->route.kind, name);
+        r->failure.details_kind = r->route.kind->plural;
+        failure_set(&r->failure, ERR_CONFLICT,
+                    "Operation cannot be fulfilled on %s \"%.*s\": unsafe deletion is not allowed because the object "
+                    "is decodable from storage",
+                    resource.data, SLICE_ARGS(name));
+    }
+    request_fail(r);
 }
 
 bool write_namespace_is_damaged(const struct api_request *r)

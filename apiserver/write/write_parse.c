@@ -162,6 +162,19 @@ static void check_propagation(struct api_request *r, const struct json *options)
 
 #define IGNORE_READ_ERROR "ignoreStoreReadErrorWithClusterBreakingPotential"
 
+static void check_ignore_read_error(struct api_request *r, const struct json *options)
+{
+    static const char *const others[] = {"propagationPolicy", "orphanDependents", "gracePeriodSeconds", "preconditions"};
+    const struct json *value = json_get(options, IGNORE_READ_ERROR);
+    struct check *c = &r->failure.check;
+    for (size_t i = 0; i < ARRAY_LEN(others); i++)
+        if (json_get(options, others[i]) != NULL)
+            check_fail_at(c, IGNORE_READ_ERROR, CHECK_INVALID, value, "cannot be set together with .%s", others[i]);
+    if (r->write->collection)
+        check_fail_at(c, IGNORE_READ_ERROR, CHECK_INVALID, value,
+                      "is not allowed with DELETECOLLECTION, try again after removing the option");
+}
+
 static int delete_options_rest(struct api_request *r, const struct json *options)
 {
     struct write *w = r->write;
@@ -174,6 +187,8 @@ static int delete_options_rest(struct api_request *r, const struct json *options
     w->ignores_read_error = json_bool_at(options, IGNORE_READ_ERROR, false);
     w->options.uid = json_string_at(options, "preconditions.uid");
     w->options.resource_version = json_string_at(options, "preconditions.resourceVersion");
+    if (w->ignores_read_error)
+        check_ignore_read_error(r, options);
     check_propagation(r, options);
     check_dry_run(r, json_get(options, "dryRun"));
     return r->failure.check.count == 0 ? 0 : failure_options(&r->failure, "DeleteOptions");

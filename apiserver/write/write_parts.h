@@ -352,6 +352,7 @@ struct watch_cache *evict_cache(const struct api_request *r);
 /* write_damaged.c */
 /* The stored object is unreadable, as r->failure says. Fails the request, or deletes the object if it asks for that. */
 void write_damaged_target(struct api_request *r, int64_t revision);
+void write_refuse_readable(struct api_request *r);        /* the unsafe deletion of an object that is not damaged */
 enum stage_end write_check_guards(struct api_request *r); /* refuses if admission depends on a damaged object */
 bool write_namespace_is_damaged(const struct api_request *r);
 bool write_lacks_budget(struct api_request *r); /* a disruption budget of its namespace is damaged; sets r->failure */

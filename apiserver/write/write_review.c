@@ -237,7 +237,7 @@ void review_make(struct api_request *r, struct json_doc *d, struct review *ret)
 bool policies_possible(const struct api_request *r)
 {
     return view_has(r, &kind_validatingadmissionpolicybinding) &&
-           r->write->unstored != r->route.kind && /* Kubernetes exempts reviews from policies, but not from webhooks */
+           r->write->unstored != r->route.kind && /* reviews are exempt */
            admission_plugin_runs(r->api->plugins, "ValidatingAdmissionPolicy");
 }
 

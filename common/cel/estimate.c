@@ -144,6 +144,7 @@ enum charge {
     CHARGE_SETS,
     CHARGE_SETS_TWICE,
     CHARGE_SELECTOR,
+    CHARGE_URL_PART,
     CHARGE_DYN,
     CHARGE_SLICE,
     CHARGE_RANGE,
@@ -182,6 +183,12 @@ static const struct {
     {"indexOf", CHARGE_LIST},
     {"lastIndexOf", CHARGE_LIST},
     {"url", CHARGE_TEXT},
+    {"getScheme", CHARGE_URL_PART},
+    {"getHost", CHARGE_URL_PART},
+    {"getHostname", CHARGE_URL_PART},
+    {"getPort", CHARGE_URL_PART},
+    {"getEscapedPath", CHARGE_URL_PART},
+    {"getQuery", CHARGE_URL_PART},
     {"lowerAscii", CHARGE_TEXT},
     {"upperAscii", CHARGE_TEXT},
     {"substring", CHARGE_TEXT},
@@ -411,6 +418,10 @@ static void charge_overload(struct call *c, enum charge how, const struct overlo
     case CHARGE_LIST: charge_list(c); break;
     case CHARGE_TEXT:
         charge(c, tenth(size_of(&a[0]).max));
+        result(c, size_of(&a[0]));
+        break;
+    case CHARGE_URL_PART:
+        charge(c, 1);
         result(c, size_of(&a[0]));
         break;
     case CHARGE_READ: charge(c, c->node->member ? 1 : tenth(size_of(&a[0]).max)); break;

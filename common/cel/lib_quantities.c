@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "common/cel/functions.h"
-#include "common/kube/quantity.h"
+#include "common/kube/quantity_wide.h"
 
 #define NANO 1000000000
 
@@ -24,7 +24,7 @@ struct cel_value cel_quantity_parse(struct cel_run *r, struct slice text)
 {
     struct quantity q;
     struct err why;
-    return quantity_parse(text, &q, &why) == 0 ? made(r, q) : cel_error_of(r, "%s", why.message);
+    return quantity_parse_wide(text, &q, &why) == 0 ? made(r, q) : cel_error_of(r, "%s", why.message);
 }
 
 static struct cel_value quantity(struct cel_run *r, const struct cel_value *a)
@@ -64,13 +64,16 @@ static struct cel_value as_float(struct cel_run *r UNUSED, const struct cel_valu
     return cel_double((double)((long double)get(&a[0]).nano / NANO));
 }
 
+/* Its true value is unknown. */
+static bool is_capped(__int128 nano) { return nano >= QUANTITY_WIDE_NANO_MAX || nano <= -QUANTITY_WIDE_NANO_MAX; }
+
 static struct cel_value changed(struct cel_run *r, const struct cel_value *a, int factor)
 {
     struct quantity q = get(&a[0]);
     __int128 more = a[1].kind == CEL_INT ? (__int128)a[1].integer * NANO : get(&a[1]).nano;
-    q.nano += more * factor; /* each is below 2⁹⁴ */
-    __int128 most = (__int128)INT64_MAX * NANO;
-    return q.nano > most || q.nano < -most ? cel_error("quantity overflow") : made(r, q);
+    const bool is_known = !is_capped(q.nano) && !is_capped(more);
+    q.nano += more * factor; /* each is below 2¹²³ */
+    return is_known && !is_capped(q.nano) ? made(r, q) : cel_error("quantity overflow");
 }
 
 static struct cel_value add(struct cel_run *r, const struct cel_value *a) { return changed(r, a, 1); }

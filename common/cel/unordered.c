@@ -53,10 +53,14 @@ bool cel_unordered_equal(struct cel_run *r, struct cel_list *a, struct cel_list 
 {
     struct search s = {.type = a->unordered, .items = cel_list_items(r, a), .count = a->size};
     const struct cel_value *others = cel_list_items(r, b);
+    if (!cel_reserve(r, a->size))
+        return false;
+    bool *matched = arena_alloc(r->arena, a->size + 1); /* [a, a] does not equal the set [a, b] */
     for (size_t i = 0; i < b->size; i++) {
         const size_t at = find(r, &s, &others[i]);
-        if (at == s.count || (s.type->list_keys != NULL && !cel_equal(r, &s.items[at], &others[i])))
+        if (at == s.count || matched[at] || (s.type->list_keys != NULL && !cel_equal(r, &s.items[at], &others[i])))
             return false;
+        matched[at] = true;
     }
     return true;
 }

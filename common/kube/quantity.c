@@ -4,6 +4,7 @@
 #include "common/base.h"
 
 #include "common/kube/quantity.h"
+#include "common/kube/quantity_wide.h"
 #include "common/saturate.h"
 
 #define NANO ((__int128)1000000000)
@@ -75,20 +76,20 @@ static char *times_1024(char *digits, size_t *n, int power)
 }
 
 /* digits × 10^scale as nano units, rounded up, capped. */
-static __int128 scaled(const char *digits, size_t n, int scale)
+static __int128 scaled(const char *digits, size_t n, int scale, __int128 most)
 {
     __int128 v = 0;
     bool rest = false;
     int power = scale + 9;
-    for (size_t i = 0; i < n && v <= cap(); i++) {
+    for (size_t i = 0; i < n && v <= most; i++) {
         if ((int)(n - 1 - i) + power < 0)
             rest |= digits[i] != '0';
         else
             v = v * 10 + (digits[i] - '0');
     }
-    for (; power > 0 && v != 0 && v <= cap(); power--)
+    for (; power > 0 && v != 0 && v <= most; power--)
         v *= 10;
-    return MIN(v + rest, cap());
+    return MIN(v + rest, most);
 }
 
 /* [eEinumkKMGTP]*[-+]?[0-9]*, the second half of the documented expression. */
@@ -103,7 +104,7 @@ static bool looks_like_suffix(struct slice s)
     return at == s.size;
 }
 
-int quantity_parse(struct slice text, struct quantity *ret, struct err *reterr)
+static int parse(struct slice text, __int128 decimal_max, struct quantity *ret, struct err *reterr)
 {
     char room[BINARY_DIGITS + DIGITS_MAX], *digits = room + BINARY_DIGITS;
     size_t n = 0, at = 0;
@@ -135,9 +136,19 @@ int quantity_parse(struct slice text, struct quantity *ret, struct err *reterr)
     bool binary = suffix.format == QUANTITY_BINARY;
     if (binary)
         digits = times_1024(digits, &n, suffix.power);
-    __int128 v = scaled(digits, n, scale + (binary ? 0 : suffix.power));
+    __int128 v = scaled(digits, n, scale + (binary ? 0 : suffix.power), binary ? cap() : decimal_max);
     *ret = (struct quantity){negative ? -v : v, suffix.format};
     return 0;
+}
+
+int quantity_parse(struct slice text, struct quantity *ret, struct err *reterr)
+{
+    return parse(text, cap(), ret, reterr);
+}
+
+int quantity_parse_wide(struct slice text, struct quantity *ret, struct err *reterr)
+{
+    return parse(text, QUANTITY_WIDE_NANO_MAX, ret, reterr);
 }
 
 static void print_int128(__int128 v, struct buf *out)

@@ -193,7 +193,7 @@ static void note_resource_slice(const struct json *o, struct strict *notes)
                                SLICE_ARGS(driver)));
 }
 
-static void note_formats(const struct json *schema, struct names *reported, struct strict *notes)
+static void note_schema(const struct json *schema, struct names *reported, struct strict *notes)
 {
     static const char *const single[] = {"items", "additionalProperties", "not"}, *const several[] = {"properties",
                                                                                                       "allOf", "anyOf",
@@ -204,19 +204,46 @@ static void note_formats(const struct json *schema, struct names *reported, stru
     if (format.size > 0 && !custom_format_is_known(json_string_at(schema, "type"), format) &&
         names_add(reported, format))
         strict_note(notes, mem_printf("unrecognized format \"%.*s\"", SLICE_ARGS(format)));
+    const struct slice item = json_string_at(schema, "items.type");
+    if (slice_is(json_string(json_get(schema, "x-kubernetes-list-type")), "set") &&
+        (slice_is(item, "object") || slice_is(item, "array")) &&
+        names_add(reported, slice_is(item, "array") ? SLICE("set of arrays") : SLICE("set of objects")))
+        strict_note(notes, mem_printf("x-kubernetes-list-type: set for items of type \"%.*s\" is not supported by "
+                                      "server-side apply or CEL validation rules",
+                                      SLICE_ARGS(item)));
     for (size_t i = 0; i < ARRAY_LEN(single); i++)
-        note_formats(json_get(schema, single[i]), reported, notes);
+        note_schema(json_get(schema, single[i]), reported, notes);
     for (size_t i = 0; i < ARRAY_LEN(several); i++)
         for (struct json_iterator k = json_iterate(json_get(schema, several[i])); json_next(&k);)
-            note_formats(k.value, reported, notes);
+            note_schema(k.value, reported, notes);
 }
 
 static void note_definition(const struct json *o, struct strict *notes)
 {
     struct names reported = {.count = 0};
     for (struct json_iterator i = json_iterate(json_at(o, "spec.versions")); json_next(&i);)
-        note_formats(json_at(i.value, "schema.openAPIV3Schema"), &reported, notes);
+        note_schema(json_at(i.value, "schema.openAPIV3Schema"), &reported, notes);
     names_release(&reported);
+}
+
+static void note_rule(const struct json *rule, size_t webhook, size_t index, struct strict *notes)
+{
+    static const struct kind *const reviews[] = {&kind_selfsubjectreview,        &kind_tokenreview,
+                                                 &kind_localsubjectaccessreview, &kind_selfsubjectaccessreview,
+                                                 &kind_selfsubjectrulesreview,   &kind_subjectaccessreview};
+    const struct json *groups = json_get(rule, "apiGroups"), *resources = json_get(rule, "resources");
+    for (size_t i = 0; i < ARRAY_LEN(reviews) && !json_has(resources, "*"); i++)
+        if (json_has(groups, reviews[i]->group) && json_has(resources, reviews[i]->plural))
+            strict_note(notes, mem_printf("webhooks[%zu].rules[%zu]: %s.%s is excluded from admission webhooks; this "
+                                          "rule will have no effect",
+                                          webhook, index, reviews[i]->plural, reviews[i]->group));
+}
+
+static void note_webhooks(const struct json *o, struct strict *notes)
+{
+    for (struct json_iterator w = json_iterate(json_get(o, "webhooks")); json_next(&w);)
+        for (struct json_iterator i = json_iterate(json_get(w.value, "rules")); json_next(&i);)
+            note_rule(i.value, w.position - 1, i.position - 1, notes);
 }
 
 static void note_account(const struct json *o, struct strict *notes)
@@ -274,6 +301,7 @@ static const struct {
     {&kind_endpoints, note_endpoints},
     {&kind_ingress, note_ingress},
     {&kind_job, note_owner_name},
+    {&kind_mutatingwebhookconfiguration, note_webhooks},
     {&kind_networkpolicy, note_policy},
     {&kind_node, note_node},
     {&kind_persistentvolume, volume_warnings},
@@ -287,6 +315,7 @@ static const struct {
     {&kind_serviceaccount, note_account},
     {&kind_statefulset, note_stateful_set},
     {&kind_storageclass, note_storage_class},
+    {&kind_validatingwebhookconfiguration, note_webhooks},
 };
 
 void object_warnings(const struct kind *kind, const struct json *object, struct strict *notes)
