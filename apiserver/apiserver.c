@@ -258,6 +258,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
                                                  .reads_max = o->reads_max == 0 ? READS_MAX : o->reads_max,
                                                  .mutations_max = o->mutations_max == 0 ? MUTATIONS_MAX : o->mutations_max});
     auth_make(a, o->auth);
+    admission_config_follow(a->admission, env, a->metrics);
     a->openapi = openapi_cache_new();
     store_monitor_start(a, watches_end_lost);
     definitions_start(a);
@@ -296,6 +297,7 @@ void apiserver_close(struct apiserver *a, void (*closed)(void *arg), void *arg)
     LIST_FOR_EACH(node, &a->requests)
     request_abort(container_of(node, struct api_request, link));
     auth_close(a);
+    admission_config_stop(a->admission);
     LIST_FOR_EACH(node, &a->ops)
     store_cancel(a->store, &container_of(node, struct store_op, link)->call);
     webhooks_cancel(a);

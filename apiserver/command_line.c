@@ -434,7 +434,7 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
         {.name = "admission-control-config-file",
          .type = FLAG_TEXT,
          .target = &o->admission_config,
-         .help = "AdmissionConfiguration file with the defaults and exemptions of PodSecurity, and credentials for webhooks"},
+         .help = "AdmissionConfiguration file with the defaults and exemptions of PodSecurity, credentials for webhooks, and directories of static policies and webhooks"},
         {.name = "enable-priority-and-fairness",
          .type = FLAG_BOOL,
          .target = &o->fairness,

@@ -162,7 +162,7 @@ static void on_sibling_wake(void *arg)
 static void listen_when_ready(struct timer *t)
 {
     struct process *p = container_of(t, struct process, listen);
-    if (!apiserver_ready(p->api) || !auth_is_current(p->api))
+    if (!apiserver_ready(p->api) || !auth_is_current(p->api) || !admission_config_is_current(p->admission))
         loop_timer_start(&uv_env_env(p->uv)->loop, t, READY_LOOK_MS);
     else if (http_server_new(p->uv, &p->http_options, &p->http, &p->failure) != 0)
         on_signal(p);

@@ -1,9 +1,12 @@
 /* Parses an AdmissionConfiguration. Each plugin that can be configured is a row of `plugins`. */
 #include "common/base.h"
 
+#include "apiserver/kinds/kinds.h"
 #include "apiserver/proxy/webhook_users.h"
 #include "apiserver/verbs/admission/admission.h"
 #include "apiserver/write/admission_config.h"
+#include "apiserver/write/static_manifests.h"
+#include "common/kube/config_directory.h"
 #include "common/kube/config_file.h"
 #include "common/kube/fields.h"
 #include "common/kube/names.h"
@@ -38,10 +41,12 @@ static const struct config_kind security_kind = {
 
 static const struct config_field webhook_fields[] = {
     {.name = "kubeConfigFile"},
-    {.name = "staticManifestsDir", .type = CONFIG_REFUSED, .why = "create the webhook configurations through the API"},
+    {.name = "staticManifestsDir"},
     {0},
 };
 static const struct config_kind webhook_kind = {"WebhookAdmissionConfiguration", CONFIG_GROUP "/v1", webhook_fields};
+
+static const struct config_field policy_fields[] = {{.name = "staticManifestsDir"}, {0}};
 
 static const struct config_field quota_fields[] = {
     {.name = "limitedResources", .type = CONFIG_REFUSED, .why = "use a ValidatingAdmissionPolicy instead"}, {0}};
@@ -103,14 +108,72 @@ static int take_users(struct webhook_users **to, struct json *config, struct err
     return code == 0 ? 0 : err_wrap(reterr, code, "kubeConfigFile");
 }
 
+static int reload(struct config_watch *w, struct err *reterr)
+{
+    struct static_source *s = container_of(w, struct static_source, watch);
+    struct static_manifests *fresh;
+    const int code = static_manifests_read(w->file, s->kind, s->binding, &fresh, reterr);
+    if (code != 0)
+        return code; /* after ERR_BUSY the stamp differs again, so another reload follows */
+
+    static_manifests_unref(s->manifests);
+    s->manifests = fresh;
+    s->reloads++;
+    return 0;
+}
+
+/* `binding` is NULL for webhooks. */
+static int take_directory(struct admission_config *c, const struct json *config, const struct kind *kind,
+                          const struct kind *binding, struct err *reterr)
+{
+    const struct slice directory = json_string_at(config, "staticManifestsDir");
+    if (directory.size == 0)
+        return 0;
+    if (directory.data[0] != '/')
+        return err_set(reterr, ERR_BAD_REQUEST, "staticManifestsDir: must be an absolute file path");
+
+    struct static_source *s = c->sources;
+    while (s->kind != NULL) /* each plugin has only one entry */
+        s++;
+    *s = (struct static_source){.watch = {.file = directory.data,
+                                          .topic = "manifest_admission",
+                                          .stamp = config_directory_stamp(directory.data),
+                                          .stamp_of = config_directory_stamp,
+                                          .reload = reload},
+                                .kind = kind,
+                                .binding = binding};
+    const int code = reload(&s->watch, reterr);
+    return code == 0 ? 0 : err_wrap(reterr, code, "staticManifestsDir");
+}
+
 static int take_mutating(struct admission_config *c, struct json *config, struct err *reterr)
 {
-    return take_users(&c->mutating, config, reterr);
+    const int code = take_users(&c->mutating, config, reterr);
+    return code != 0 ? code : take_directory(c, config, &kind_mutatingwebhookconfiguration, NULL, reterr);
 }
 
 static int take_validating(struct admission_config *c, struct json *config, struct err *reterr)
 {
-    return take_users(&c->validating, config, reterr);
+    const int code = take_users(&c->validating, config, reterr);
+    return code != 0 ? code : take_directory(c, config, &kind_validatingwebhookconfiguration, NULL, reterr);
+}
+
+static int take_policies(struct admission_config *c, struct json *config, const struct kind *policy,
+                         const struct kind *binding, struct err *reterr)
+{
+    SCOPED_TEXT char *name = mem_printf("%sConfiguration", policy->name);
+    const int code = config_file_check(&(struct config_kind){name, CONFIG_GROUP "/v1", policy_fields}, config, reterr);
+    return code != 0 ? code : take_directory(c, config, policy, binding, reterr);
+}
+
+static int take_mutating_policies(struct admission_config *c, struct json *config, struct err *reterr)
+{
+    return take_policies(c, config, &kind_mutatingadmissionpolicy, &kind_mutatingadmissionpolicybinding, reterr);
+}
+
+static int take_validating_policies(struct admission_config *c, struct json *config, struct err *reterr)
+{
+    return take_policies(c, config, &kind_validatingadmissionpolicy, &kind_validatingadmissionpolicybinding, reterr);
 }
 
 static int take_quota(struct admission_config *c, struct json *config, struct err *reterr)
@@ -127,6 +190,8 @@ static const struct plugin {
     {"PodSecurity", take_security},
     {"MutatingAdmissionWebhook", take_mutating},
     {"ValidatingAdmissionWebhook", take_validating},
+    {"MutatingAdmissionPolicy", take_mutating_policies},
+    {"ValidatingAdmissionPolicy", take_validating_policies},
     {"ResourceQuota", take_quota},
 };
 
@@ -183,6 +248,8 @@ void admission_config_free(struct admission_config *c)
         return;
     webhook_users_free(c->mutating);
     webhook_users_free(c->validating);
+    for (size_t i = 0; i < STATIC_SOURCES; i++)
+        static_manifests_unref(c->sources[i].manifests);
     json_doc_free(c->doc);
     mem_free(c);
 }
@@ -194,4 +261,26 @@ void admission_config_warn(const struct admission_config *c, uint64_t running, s
         if (!admission_plugin_runs(running, name))
             log_warn(log, "the settings of a disabled admission plugin have no effect", "plugin=%s", name);
     }
+}
+
+void admission_config_follow(struct admission_config *c, struct env *env, struct metrics *metrics)
+{
+    for (size_t i = 0; c != NULL && i < STATIC_SOURCES && c->sources[i].kind != NULL; i++) {
+        c->sources[i].watch.metrics = metrics;
+        config_watch_start(&c->sources[i].watch, env);
+    }
+}
+
+void admission_config_stop(struct admission_config *c)
+{
+    for (size_t i = 0; c != NULL && i < STATIC_SOURCES; i++)
+        config_watch_stop(&c->sources[i].watch);
+}
+
+bool admission_config_is_current(const struct admission_config *c)
+{
+    for (size_t i = 0; c != NULL && i < STATIC_SOURCES; i++)
+        if (!config_watch_is_current(&c->sources[i].watch))
+            return false;
+    return true;
 }

@@ -19,7 +19,7 @@ bool mutations_possible(const struct api_request *r)
 {
     const struct kind *k = r->route.kind;
     return mutations_have_object(r) && view_has(r, &kind_mutatingadmissionpolicybinding) && r->write->unstored != k &&
-           !review_is_exempt(k) && admission_plugin_runs(r->api->plugins, "MutatingAdmissionPolicy");
+           admission_plugin_runs(r->api->plugins, "MutatingAdmissionPolicy");
 }
 
 static void fail(struct api_request *r, const struct review *q, const struct invocation *v, const char *why)
@@ -57,12 +57,11 @@ size_t mutations_list(struct api_request *r, struct invocation **ret)
     struct listing l = {.memory = &r->write->memory};
     struct review q;
     review_make(r, r->doc, &q);
-    const size_t count =
-        view->list(view, &kind_mutatingadmissionpolicybinding, (struct slice){NULL, 0}, NULL, &bindings);
+    const size_t count = policy_bindings(&q, &kind_mutatingadmissionpolicybinding, &bindings);
+    const size_t static_count = admission_static_count(view, &kind_mutatingadmissionpolicybinding);
     for (size_t i = 0; i < count; i++) {
         l.next.binding = bindings[i];
-        l.next.policy = view->get(view, &kind_mutatingadmissionpolicy, (struct slice){NULL, 0},
-                                  json_string_at(bindings[i], "spec.policyName"));
+        l.next.policy = policy_of(view, &kind_mutatingadmissionpolicy, bindings[i], i < static_count);
         if (!policy_matches(&q, l.next.policy, l.next.binding, &l.next.as))
             continue;
         admission_uses(view, &kind_mutatingadmissionpolicy, l.next.policy);

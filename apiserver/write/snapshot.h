@@ -12,11 +12,11 @@ struct expressions;
 struct snapshot;
 struct watch_cache;
 
-/* The objects of one kind, ordered by name. */
+/* The objects of one kind: those from static manifests, and then those of the API, each ordered by name. */
 struct snapshot_kind {
-    size_t count;
+    size_t count, static_count;
     const struct json **trees;
-    struct map by_name;
+    struct map by_name; /* those of the API */
     struct watch_cache *cache;
     int64_t as_of; /* the cache's revision; 0: the objects are unknown */
     unsigned bit;  /* distinct for each kind */

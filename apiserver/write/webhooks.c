@@ -313,6 +313,12 @@ static bool wanted(struct api_request *r, const struct review *q, const struct h
     return met == CONDITIONS_HOLD;
 }
 
+/* Only static webhooks see the admission configuration, so that a broken one of the API can be repaired. */
+static bool is_configuration(const struct api_request *r)
+{
+    return strcmp(r->route.kind->group, kind_of(true)->group) == 0;
+}
+
 /* Lists the mutating policies that match, and then all webhooks by configuration and position. */
 static void list_hooks(struct api_request *r, bool mutating, bool policies, bool webhooks)
 {
@@ -322,6 +328,8 @@ static void list_hooks(struct api_request *r, bool mutating, bool policies, bool
     struct invocation *invocations = NULL;
     const size_t first = policies ? mutations_list(r, &invocations) : 0;
     size_t n = webhooks ? w->view.list(&w->view, k, (struct slice){NULL, 0}, NULL, &configs) : 0, all = 0;
+    if (webhooks && is_configuration(r))
+        n = admission_static_count(&w->view, k);
     for (size_t i = 0; i < n; i++)
         all += json_size(json_get(configs[i], "webhooks"));
     w->hooks = arena_alloc(&w->memory, sizeof *w->hooks);
@@ -472,8 +480,8 @@ bool webhooks_spare_lease(const struct api_request *r)
 bool webhooks_exist(const struct api_request *r, bool mutating)
 {
     const struct kind *k = kind_of(mutating);
-    return r->write->unstored != r->route.kind && !webhooks_spare_lease(r) && !repair_publishes_masters(r) && view_has(r, k) &&
-           strcmp(r->route.kind->group, k->group) != 0 &&
+    return r->write->unstored != r->route.kind && !webhooks_spare_lease(r) && !repair_publishes_masters(r) &&
+           view_has(r, k) && (!is_configuration(r) || admission_static_count(&r->write->view, k) > 0) &&
            admission_plugin_runs(r->api->plugins, mutating ? "MutatingAdmissionWebhook" : "ValidatingAdmissionWebhook");
 }
 

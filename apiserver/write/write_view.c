@@ -202,6 +202,9 @@ static void view_uses(const struct admission_view *view, const struct kind *k, c
     const struct slice name = json_string_at(object, "metadata.name");
     for (const struct kept_snapshot *s = r->write->snapshots; s != NULL; s = s->before) {
         const struct snapshot_kind *all = snapshot_of(s->snapshot, k);
+        for (size_t i = 0; i < all->static_count; i++)
+            if (all->trees[i] == object) /* the store knows nothing of it */
+                return;
         if (snapshot_get(all, name) == object) {
             basis_add(&r->basis,
                       (struct basis_read){all->cache, name, all->as_of, snapshot_revision(all, name), BASIS_OBJECT});
@@ -209,6 +212,11 @@ static void view_uses(const struct admission_view *view, const struct kind *k, c
         }
     }
     PANIC("%s %.*s is in no snapshot of the write", k->name, SLICE_ARGS(name));
+}
+
+static size_t view_static_count(const struct admission_view *view, const struct kind *k)
+{
+    return snapshot_of(view_snapshot(view->impl), k)->static_count;
 }
 
 static const struct json *view_get(const struct admission_view *view, const struct kind *k, struct slice namespace,
@@ -343,6 +351,7 @@ void view_make(struct api_request *r)
                                              .tolerations = r->api->tolerations,
                                              .get = view_get,
                                              .list = view_list,
+                                             .static_count = view_static_count,
                                              .label = view_label,
                                              .node_label = view_node_label,
                                              .open = view_open,

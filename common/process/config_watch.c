@@ -20,10 +20,15 @@ static void count(struct config_watch *w, const char *status)
                clock_wall_ms(&w->env->clock) / 1000);
 }
 
+static struct file_stamp stamp_now(const struct config_watch *w)
+{
+    return w->stamp_of != NULL ? w->stamp_of(w->file) : file_stamp(w->file);
+}
+
 static void look(struct timer *t)
 {
     struct config_watch *w = container_of(t, struct config_watch, timer);
-    const struct file_stamp stamp = file_stamp(w->file);
+    const struct file_stamp stamp = stamp_now(w);
     struct err why;
     char message[128];
     loop_timer_start(&w->env->loop, &w->timer, beat_delay_ms(&w->env->clock, CONFIG_WATCH_MS, 0));
@@ -50,7 +55,7 @@ void config_watch_start(struct config_watch *w, struct env *env)
 
 bool config_watch_is_current(const struct config_watch *w)
 {
-    return w->env == NULL || (!w->has_failed && file_stamp_same(w->stamp, file_stamp(w->file)));
+    return w->env == NULL || (!w->has_failed && file_stamp_same(w->stamp, stamp_now(w)));
 }
 
 void config_watch_stop(struct config_watch *w)

@@ -14,6 +14,7 @@
 struct config_watch {
     const char *file, *topic; /* borrowed; such as "authentication" */
     struct file_stamp stamp;  /* taken before the file was last read, so that no change is missed */
+    struct file_stamp (*stamp_of)(const char *file); /* NULL: file_stamp */
     /* Returns 0, an error that leaves the previous settings in use, or CONFIG_WATCH_LATER to be called again. */
     int (*reload)(struct config_watch *w, struct err *reterr);
     struct metrics *metrics; /* may be NULL, and may change */

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/verbs/admission/admission.h"
+#include "apiserver/verbs/admission/admission_policy.h"
 #include "common/mem.h"
 
 #include <stdio.h>
@@ -63,7 +64,7 @@ int admission_change(const struct admission *a, struct failure *f)
 int admission_validate(const struct admission *a, struct failure *f)
 {
     uint64_t on = running(a);
-    int code = 0;
+    int code = admission_reserved_name(a, f);
     for (size_t i = 0; i < ARRAY_LEN(plugins) && code == 0; i++)
         if (plugins[i].validate != NULL && (on >> i & 1) != 0)
             code = plugins[i].validate(a, f);

@@ -16,6 +16,9 @@ struct admission_view {
     /* The objects of a namespace (empty: all) whose JSON contains `having` (NULL: any), and perhaps others. */
     size_t (*list)(const struct admission_view *view, const struct kind *k, struct slice namespace, const char *having,
                    const struct json *const **ret);
+    /* How many of a list's first policies, bindings or webhook configurations come from static manifests. `get` does
+     * not find them. The function may be NULL. */
+    size_t (*static_count)(const struct admission_view *view, const struct kind *k);
     /* A label of the namespace; data NULL: it has none. */
     struct slice (*label)(const struct admission_view *view, struct slice namespace, const char *key);
     /* A label of a node, without parsing the node; data NULL: it has none. The function may be NULL. */
@@ -35,6 +38,11 @@ static inline void admission_uses(const struct admission_view *view, const struc
 {
     if (object != NULL && view->uses != NULL)
         view->uses(view, k, object);
+}
+
+static inline size_t admission_static_count(const struct admission_view *view, const struct kind *k)
+{
+    return view->static_count == NULL ? 0 : view->static_count(view, k);
 }
 
 /* One object that is being written. */

@@ -230,10 +230,9 @@ int admission_policies(const struct review *q, struct strict *notes, const struc
 {
     const struct json *const *bindings;
     struct map published = {0};
-    if (review_is_exempt(q->kind))
-        return 0;
     struct json *failures = remarks->all == NULL ? NULL : json_new_array(remarks->doc);
-    size_t n = q->view->list(q->view, &kind_validatingadmissionpolicybinding, (struct slice){NULL, 0}, NULL, &bindings);
+    const size_t n = policy_bindings(q, &kind_validatingadmissionpolicybinding, &bindings);
+    const size_t static_count = admission_static_count(q->view, &kind_validatingadmissionpolicybinding);
     for (size_t i = 0; i < n && !versions_wait(q->versions) && !work_budget_exceeded(work_budget_current()); i++) {
         struct bound b = {.q = q,
                           .binding = bindings[i],
@@ -242,8 +241,7 @@ int admission_policies(const struct review *q, struct strict *notes, const struc
                           .failures = failures,
                           .published = &published,
                           .f = f};
-        b.policy = q->view->get(q->view, &kind_validatingadmissionpolicy, (struct slice){NULL, 0},
-                                json_string_at(b.binding, "spec.policyName"));
+        b.policy = policy_of(q->view, &kind_validatingadmissionpolicy, b.binding, i < static_count);
         if (!policy_matches(q, b.policy, b.binding, &b.as))
             continue;
         struct review shown;
@@ -259,6 +257,38 @@ int admission_policies(const struct review *q, struct strict *notes, const struc
     return f->code;
 }
 
+void admission_check_expressions(struct check *c, const struct kind *k, const struct json *object)
+{
+    if (k == &kind_validatingadmissionpolicy || k == &kind_mutatingadmissionpolicy)
+        expressions_check_policy(c, json_get(object, "spec"));
+    for (struct json_iterator i = json_iterate(json_get(object, "webhooks")); json_next(&i);) {
+        size_t mark = check_enter(c, "webhooks");
+        (void)check_enter_index(c, i.position - 1); /* left together */
+        expressions_check_conditions(c, json_get(i.value, "matchConditions"), "matchConditions");
+        check_leave(c, mark);
+    }
+}
+
+int admission_reserved_name(const struct admission *a, struct failure *f)
+{
+    static const char why[] = "names ending with \"" STATIC_SUFFIX "\" are reserved for static manifest-based "
+                              "configurations and cannot be managed via the API";
+    const struct kind *k = a->v->kind;
+    if (a->v->view == NULL || a->v->subresource != NULL || strcmp(k->group, kind_validatingadmissionpolicy.group) != 0)
+        return 0;
+    const struct slice name = json_string_at(a->object, "metadata.name");
+    if (!slice_has_suffix(name, SLICE(STATIC_SUFFIX)))
+        return 0;
+
+    if (a->old == NULL) {
+        check_fail_text_at(&f->check, "metadata.name", CHECK_INVALID, name, "%s", why);
+        return failure_invalid(f, k, name);
+    }
+    if (a->v->notes != NULL) /* an earlier release has stored it */
+        strict_note(a->v->notes, mem_printf("metadata.name: %s", why));
+    return 0;
+}
+
 /* Expressions that were stored before may stay unchanged. */
 int admission_expressions(const struct admission *a, struct failure *f)
 {
@@ -271,16 +301,8 @@ int admission_expressions(const struct admission *a, struct failure *f)
     if (a->v->view == NULL || a->v->subresource != NULL || !(policy || hooks || definition) ||
         (a->old != NULL && json_equal(now, json_get(a->old, part))))
         return 0;
-    if (policy)
-        expressions_check_policy(&f->check, now);
+    admission_check_expressions(&f->check, k, a->object);
     if (a->v->release.held_at != 0)
         expressions_hold_back(&f->check, a->object, a->old, a->v->release.held_at);
-    struct json_iterator i = json_iterate(hooks ? now : NULL);
-    while (json_next(&i)) {
-        size_t mark = check_enter(&f->check, part);
-        (void)check_enter_index(&f->check, i.position - 1); /* left together */
-        expressions_check_conditions(&f->check, json_get(i.value, "matchConditions"), "matchConditions");
-        check_leave(&f->check, mark);
-    }
     return f->check.count == 0 ? 0 : failure_invalid(f, k, json_string_at(a->object, "metadata.name"));
 }

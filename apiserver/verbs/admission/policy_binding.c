@@ -7,6 +7,27 @@
 
 #define TERM_WORK 32
 
+size_t policy_bindings(const struct review *q, const struct kind *binding_kind, const struct json *const **ret)
+{
+    const size_t count = q->view->list(q->view, binding_kind, (struct slice){NULL, 0}, NULL, ret);
+    return review_is_exempt(q->kind) ? admission_static_count(q->view, binding_kind) : count;
+}
+
+const struct json *policy_of(const struct admission_view *view, const struct kind *policy_kind,
+                             const struct json *binding, bool is_static)
+{
+    const struct slice name = json_string_at(binding, "spec.policyName");
+    const struct json *const *all;
+    if (!is_static)
+        return view->get(view, policy_kind, (struct slice){NULL, 0}, name);
+
+    (void)view->list(view, policy_kind, (struct slice){NULL, 0}, NULL, &all); /* only the first ones count */
+    for (size_t i = 0; i < admission_static_count(view, policy_kind); i++)
+        if (slice_equal(json_string_at(all[i], "metadata.name"), name))
+            return all[i];
+    return NULL;
+}
+
 bool policy_matches(const struct review *q, const struct json *policy, const struct json *binding,
                     const struct kind **ret_as)
 {

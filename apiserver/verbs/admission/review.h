@@ -25,7 +25,7 @@ struct review {
     struct json_doc *d;
 };
 
-/* Policies and their bindings are exempt from policies, so that a broken one can be repaired. */
+/* Policies and their bindings are exempt from the API's policies, so that a broken one can be repaired. */
 bool review_is_exempt(const struct kind *k);
 /* Matches the rules (in the member that `rules` names), selectors and exclusions of a MatchResources or a webhook.
  * *ret_as is the version that matched. */

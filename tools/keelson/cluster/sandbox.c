@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/encoding/json.h"
+#include "common/kube/config_directory.h"
 #include "common/kube/config_file.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -67,11 +68,17 @@ static const char *put_copy(struct copier *k, const char *original, struct slice
     return path;
 }
 
+/* A directory of manifests has a slash at its end. */
+static struct file_stamp stamp_of(const char *path)
+{
+    return slice_has_suffix(slice_str(path), SLICE("/")) ? config_directory_stamp(path) : file_stamp(path);
+}
+
 static void add_source(struct buf *sources, const char *path)
 {
     if (sources == NULL)
         return;
-    const struct file_stamp stamp = file_stamp(path);
+    const struct file_stamp stamp = stamp_of(path);
     buf_append(sources, (const char *)&stamp, sizeof stamp);
     buf_append(sources, path, strlen(path) + 1);
 }
@@ -102,12 +109,52 @@ static const char *copy_file(struct copier *k, const char *path)
     return read_input(k, path, &content) ? put_copy(k, path, buf_slice(&content)) : path;
 }
 
+static bool same_files(const struct config_directory *a, const struct config_directory *b)
+{
+    bool same = a->count == b->count;
+    for (size_t i = 0; same && i < a->count; i++)
+        same = strcmp(a->files[i].name, b->files[i].name) == 0 && slice_equal(a->files[i].text, b->files[i].text);
+    return same;
+}
+
+/* In one step, because a mixture of old and new manifests could lack a guard. */
+static int replace_directory(struct copier *k, const char *path, const struct config_directory *c, struct err *reterr)
+{
+    const char *fresh = arena_printf(&k->texts, "%s.new", path);
+    directory_remove(fresh);
+    int rv = directory_make(path, 0750, reterr);
+    rv = rv != 0 ? rv : directory_make(fresh, 0750, reterr);
+    for (size_t i = 0; rv == 0 && i < c->count; i++)
+        rv = file_write(arena_printf(&k->texts, "%s/%s", fresh, c->files[i].name), c->files[i].text, 0640, reterr);
+    if (rv == 0 && renameat2(AT_FDCWD, fresh, AT_FDCWD, path, RENAME_EXCHANGE) != 0)
+        rv = err_set(reterr, ERR_IO, "cannot replace %s: %s", path, strerror(errno));
+    directory_remove(fresh);
+    return rv;
+}
+
+/* If it is unreadable, a running API server keeps the old copy, and a starting one fails on `original`. */
+static const char *copy_directory(struct copier *k, const char *original)
+{
+    SCOPED(config_directory_release) struct config_directory now = {0}, old = {0};
+    const char *path = arena_printf(&k->texts, RUN_DIRECTORY "/%s/%016llx-manifests", k->sandbox->process,
+                                    (unsigned long long)hash_bytes(slice_str(original)));
+    add_source(k->sources, arena_printf(&k->texts, "%s/", original));
+    if (config_directory_read(original, &now, NULL) != 0)
+        return original;
+
+    if (config_directory_read(path, &old, NULL) != 0 || !same_files(&now, &old))
+        (void)replace_directory(k, path, &now, k->err.code == 0 ? &k->err : NULL); /* the error is kept */
+    return path;
+}
+
 /* A place in a configuration file that names another file, relative to itself. A table ends with an empty row. */
 struct reference {
     const char *list;                /* in whose elements it is; NULL: the file's root */
     const char *object, *member;     /* the path of its object, which may be NULL, and its name there */
     const struct reference *further; /* in the named file; NULL: none */
 };
+
+static const struct reference of_directory[] = {{0}}; /* as `further`: the name is that of a directory of manifests */
 
 static const struct reference in_kubeconfig[] = {{"clusters", "cluster", "certificate-authority", NULL},
                                                  {"users", "user", "client-certificate", NULL},
@@ -116,9 +163,12 @@ static const struct reference in_kubeconfig[] = {{"clusters", "cluster", "certif
                                                  {0}};
 static const struct reference in_authorization[] = {
     {"authorizers", "webhook.connectionInfo", "kubeConfigFile", in_kubeconfig}, {0}};
-static const struct reference in_plugin[] = {{NULL, NULL, "kubeConfigFile", in_kubeconfig}, {0}};
-static const struct reference in_admission[] = {
-    {"plugins", NULL, "path", in_plugin}, {"plugins", "configuration", "kubeConfigFile", in_kubeconfig}, {0}};
+static const struct reference in_plugin[] = {
+    {NULL, NULL, "kubeConfigFile", in_kubeconfig}, {NULL, NULL, "staticManifestsDir", of_directory}, {0}};
+static const struct reference in_admission[] = {{"plugins", NULL, "path", in_plugin},
+                                                {"plugins", "configuration", "kubeConfigFile", in_kubeconfig},
+                                                {"plugins", "configuration", "staticManifestsDir", of_directory},
+                                                {0}};
 
 static const char *copy_config(struct copier *k, const char *path, const struct reference *references);
 
@@ -136,6 +186,8 @@ static const char *copy_config(struct copier *k, const char *path, const struct 
 {
     if (references == NULL)
         return copy_file(k, path);
+    if (references == of_directory)
+        return copy_directory(k, path);
     SCOPED(buf_release) struct buf text = {0};
     SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *config = NULL;
@@ -261,7 +313,7 @@ int sandboxes_follow(const struct cluster *c, struct buf *sources, struct err *r
         struct file_stamp stamp;
         memcpy(&stamp, rest.data, sizeof stamp);
         rest = slice_from(rest, sizeof stamp);
-        is_current = file_stamp_same(stamp, file_stamp(slice_cut(&rest, '\0').data));
+        is_current = file_stamp_same(stamp, stamp_of(slice_cut(&rest, '\0').data));
     }
     if (is_current)
         return 0;
