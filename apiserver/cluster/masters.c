@@ -13,8 +13,10 @@
 #include "apiserver/cluster/release.h"
 #include "apiserver/cluster/roll_call.h"
 #include "apiserver/cluster/self.h"
+#include "apiserver/encryption/vault.h"
 #include "apiserver/request/request.h"
 #include "common/env/beat.h"
+#include "common/kube/encryption_digest.h"
 #include "common/mem.h"
 #include "common/siblings.h"
 #include "common/transition.h"
@@ -64,6 +66,8 @@ struct masters {
     struct master seen[MASTERS_MAX];
     size_t seen_count;
     uint64_t beats;
+    /* The digest of the encryption keys that all masters stated at the last beat. Empty: they differ, or are unknown. */
+    char keys[ENCRYPTION_DIGEST_TEXT];
     char address[MASTER_ADDRESS_MAX];
     int port;
     enum ip_family family;
@@ -297,6 +301,22 @@ static void masters_answered(struct self_call *c, int status, struct slice body)
     }
 }
 
+static const char *own_keys(const struct apiserver *a) { return a->vault == NULL ? "none" : vault_digest(a->vault); }
+
+static void note_keys(struct masters *m, const struct kv_range_result *leases)
+{
+    SCOPED_TEXT char *member = mem_printf("\"keys\":\"%s\"", own_keys(m->api));
+    bool same = true;
+    for (const struct kv *kv = leases->kvs; kv < leases->kvs + leases->kv_count; kv++)
+        same = same && memmem(kv->value.data, kv->value.size, member, strlen(member)) != NULL;
+    (void)snprintf(m->keys, sizeof m->keys, "%s", same ? own_keys(m->api) : ""); /* fits */
+}
+
+bool masters_share_keys(const struct apiserver *a)
+{
+    return vault_is_current(a->vault) && (a->masters == NULL || strcmp(a->masters->keys, own_keys(a)) == 0);
+}
+
 static void beat_over(struct deferred *d)
 {
     struct beat *b = container_of(d, struct beat, over);
@@ -327,6 +347,7 @@ static void beat_done(struct store_call *call, int status, const struct err *why
         note(m, slice_from(all->kvs[i].key, strlen(LEASE_PREFIX)), all->kvs[i].mod_revision, now);
     judge_silence(m, now, now - b->began_ms);
     forget_departed(m);
+    note_keys(m, all);
     release_observe(a, all, &call->txn.results[siblings_is_first(a->siblings) ? 2 : 1].range);
     if (a->bootstrapped && siblings_is_first(a->siblings))
         write_service(m);
@@ -348,8 +369,8 @@ static void masters_beat(struct timer *t)
     a->ops_open++;
     TRANSITION(m->step, FROM(MASTERS_IDLE), MASTERS_BEATING);
     buf_printf(&key, LEASE_PREFIX "%s", m->address);
-    buf_printf(&value, "{\"address\":\"%s\",\"port\":%d,\"minor\":%u,\"beat\":%" PRIu64 "}", m->address, m->port,
-               release_own_minor(a), ++m->beats);
+    buf_printf(&value, "{\"address\":\"%s\",\"port\":%d,\"minor\":%u,\"keys\":\"%s\",\"beat\":%" PRIu64 "}", m->address, m->port,
+               release_own_minor(a), own_keys(a), ++m->beats);
     char silent[sizeof LEASE_PREFIX + MASTER_ADDRESS_MAX] = "";
     for (size_t i = 0; i < m->seen_count; i++) /* one in each beat */
         if (m->seen[i].stored && !m->seen[i].alive)

@@ -233,6 +233,8 @@ static bool are_healthy(const struct vault *v, bool current)
     return true;
 }
 
+bool vault_is_current(const struct vault *v) { return v == NULL || config_watch_is_current(&v->file); }
+
 const char *vault_digest(const struct vault *v) { return v == NULL ? NULL : v->digest; }
 bool vault_has_kms(const struct vault *v) { return v != NULL && v->codec.ready != NULL; }
 bool vault_healthy(const struct vault *v) { return v == NULL || are_healthy(v, true); }

@@ -27,6 +27,7 @@
 #include "apiserver/write/write.h"
 #include "apiserver/verbs/subresource.h"
 #include "apiserver/write/write_parts.h"
+#include "common/kube/storage_migration.h"
 #include "common/kube/names.h"
 #include "common/mem.h"
 
@@ -528,6 +529,12 @@ static enum stage_end admit_writer(struct api_request *r)
     if (w->creating && r->entry->ending) {
         failure_forbidden(&r->failure, r->route.kind, json_string_at(w->result.object, "metadata.name"),
                           "create not allowed while custom resource definition is terminating");
+        return STAGE_REFUSED;
+    }
+    /* It would count the object as migrated, although this or another master still writes with a former key. */
+    if (w->facts.manager != NULL && strcmp(w->facts.manager, STORAGE_MIGRATOR) == 0 && !masters_share_keys(r->api)) {
+        failure_set(&r->failure, ERR_UNAVAILABLE,
+                    "the masters' encryption configurations differ, or one of them has not been loaded");
         return STAGE_REFUSED;
     }
     return check_writer(r, w->tree) == 0 ? STAGE_DONE : STAGE_REFUSED;

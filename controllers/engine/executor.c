@@ -13,6 +13,7 @@
 #include "common/crypto/pki_csr.h"
 #include "controllers/engine/executor.h"
 #include "controllers/framework/resource.h"
+#include "controllers/framework/rewrite.h"
 #include "common/kube/owner_precondition.h"
 
 #include <stdlib.h>
@@ -479,6 +480,30 @@ static void list_collection(struct action_call *c)
     kube_get(c->execution->executor->client, &c->call, action_of(c)->path);
 }
 
+/* --- a storage migration --- */
+
+static void rewrite_seen(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct action_call *c = call->data;
+    struct executor *e = c->execution->executor;
+    struct rewrite *w = action_of(c)->rewrite;
+    const enum rewrite_next next = e->stopped ? REWRITE_PAUSES : rewrite_take(w, status, body, why, wall_us(e));
+    if (next == REWRITE_IS_OVER)
+        action_end(c, rewrite_result(w)->code, (struct slice){0}, rewrite_result(w));
+    else
+        loop_timer_start(&e->env->loop, &c->again, next == REWRITE_PAUSES && !e->stopped ? REWRITE_PAUSE_MS : 0);
+}
+
+static void send_rewrite(struct action_call *c)
+{
+    const struct rewrite_request *q = rewrite_request(action_of(c)->rewrite);
+    c->call = (struct kube_call){.done = rewrite_seen, .data = c, .accept = q->accept, .attempts_max = 2};
+    if (q->patch.size > 0)
+        kube_patch(c->execution->executor->client, &c->call, q->path, KUBE_PATCH_MERGE, q->patch);
+    else
+        kube_get(c->execution->executor->client, &c->call, q->path);
+}
+
 static void action_done(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct action_call *c = call->data;
@@ -507,7 +532,8 @@ static void send(struct action_call *c)
     if (a->kind == PLAN_CREATE)
         name_new(c, a);
     c->sent++;
-    json_print(a->body, &text);
+    if (a->body != NULL)
+        json_print(a->body, &text);
     struct slice body = buf_slice(&text);
     c->call = (struct kube_call){.done = action_done, .data = c};
     switch (a->kind) {
@@ -519,6 +545,7 @@ static void send(struct action_call *c)
     case PLAN_PATCH_STATUS: kube_patch(client, &c->call, a->path, KUBE_PATCH_STRATEGIC, body); break;
     case PLAN_DELETE:
     case PLAN_DELETE_COLLECTION: kube_delete(client, &c->call, a->path, body); break;
+    case PLAN_REWRITE: send_rewrite(c); break;
     }
     buf_release(&text);
 }

@@ -109,6 +109,7 @@ static const struct controller *const controllers_table[] = {
     &controller_serving_bundle,
     &controller_stale_disruption,
     &controller_statefulset,
+    &controller_storage_migration,
     &controller_storage_protection,
     &controller_taint_eviction,
     &controller_terminated_pod_gc,

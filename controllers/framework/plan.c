@@ -297,6 +297,15 @@ void plan_delete_collection(struct plan *p, const char *resource, struct slice n
     a->body = kube_deletion_options(p->doc, &deletion);
 }
 
+void plan_rewrite(struct plan *p, const char *resource, struct rewrite *rewrite)
+{
+    struct plan_action *a = add(p, PLAN_REWRITE, resource, (struct slice){0}, (struct slice){0}, NULL);
+    if (a == NULL)
+        return;
+    a->rewrite = rewrite;
+    a->waits = true;
+}
+
 void plan_finalize(struct plan *p, struct slice name, struct json *body, const char *const *empty)
 {
     struct plan_action *a = add(p, PLAN_FINALIZE, "namespaces", (struct slice){0}, name, "finalize");

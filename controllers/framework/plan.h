@@ -11,6 +11,7 @@
 
 struct pki_signing;
 struct resources;
+struct rewrite;
 
 #define PLAN_ACTIONS_MAX 1024
 #define PLAN_EVENTS_MAX 100 /* and one more for each write */
@@ -26,6 +27,7 @@ enum plan_kind {
     PLAN_DELETE,          /* of the version that was judged; background propagation unless told */
     PLAN_DELETE_COLLECTION, /* all objects of a resource in a namespace; fine when the cluster does not serve it */
     PLAN_FINALIZE,        /* PUT `body` to the finalize subresource, once a look at the server shows `empty` so */
+    PLAN_REWRITE,         /* the requests of a storage migration */
     PLAN_EVENT,           /* POST of an event: best effort, never a reason to fail */
 };
 
@@ -57,6 +59,7 @@ struct plan_action {
     const struct plan_review *reviews; /* asked one after the other until one allows it; else nothing is done */
     size_t review_count;
     const struct pki_signing *signing; /* its certificate is made first, and put into the body's status */
+    struct rewrite *rewrite;           /* of PLAN_REWRITE */
     struct json *body;
     const struct plan_told *told; /* NULL: nothing is said */
     const char *const *empty;     /* paths of collections that must be empty; ends with NULL */
@@ -136,6 +139,8 @@ void plan_delete_member(struct plan *p, const char *resource, const struct objec
 /* The plan's premise must be the terminating namespace. It deletes the first `limit` objects, one by one if the
  * server lacks the verb deletecollection. */
 void plan_delete_collection(struct plan *p, const char *resource, struct slice namespace, size_t limit);
+/* Executes `rewrite` (rewrite.h) for an object of `resource`, after all earlier actions. */
+void plan_rewrite(struct plan *p, const char *resource, struct rewrite *rewrite);
 /* Takes the namespace controller's hold off: `body` is the namespace without it. */
 void plan_finalize(struct plan *p, struct slice name, struct json *body, const char *const *empty);
 /* The action planned last is carried out only if a look at the server shows that each of these is gone; else nothing is done

@@ -106,6 +106,8 @@ static const struct resource resources[] = {
     {"statefulsets.apps", "/apis/apps/v1", "statefulsets", "apps/v1", "StatefulSet", true, &selecting},
     {"storageclasses.storage.k8s.io", "/apis/storage.k8s.io/v1", "storageclasses", "storage.k8s.io/v1", "StorageClass",
      false, &whole},
+    {"storageversionmigrations.storagemigration.k8s.io", "/apis/storagemigration.k8s.io/v1", "storageversionmigrations",
+     "storagemigration.k8s.io/v1", "StorageVersionMigration", false, &late},
     {"validatingadmissionpolicies.admissionregistration.k8s.io", "/apis/admissionregistration.k8s.io/v1",
      "validatingadmissionpolicies", "admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicy", false, &metadata},
     {"validatingadmissionpolicybindings.admissionregistration.k8s.io", "/apis/admissionregistration.k8s.io/v1",
