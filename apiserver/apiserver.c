@@ -62,6 +62,7 @@ static void finish_close(struct deferred *d)
     service_networks_extend(&a->service_networks, NULL);
     ip_addresses_free(a->ip_addresses);
     identity_free(a->identity);
+    crd_services_free(a->crd_services);
     flow_status_free(a->flow_status);
     policy_status_free(a->policy_status);
     flow_free(a->flow);
@@ -285,6 +286,7 @@ void apiserver_close(struct apiserver *a, void (*closed)(void *arg), void *arg)
     service_cidrs_stop(a);
     ip_addresses_stop(a);
     identity_stop(a);
+    crd_services_stop(a);
     flow_status_stop(a);
     policy_status_stop(a);
     flow_stop(a->flow);

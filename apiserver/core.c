@@ -524,6 +524,7 @@ static void start_background_work(struct apiserver *a)
     ip_addresses_start(a);
     identity_start(a);
     claims_start(a);
+    crd_services_start(a);
     flow_status_start(a);
     policy_status_start(a);
     old_events_start(a);

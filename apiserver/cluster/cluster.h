@@ -16,6 +16,7 @@ struct components;
 struct definitions;
 struct extension;
 struct extensions;
+struct crd_services;
 struct flow_status;
 struct identity;
 struct ip_addresses;
@@ -59,6 +60,11 @@ bool ip_address_is_managed(const struct cached *o);
 void identity_start(struct apiserver *a);
 void identity_stop(struct apiserver *a);
 void identity_free(struct identity *s);
+
+/* crd_services.c: the APIServices of CRDs' groups. It starts after the bootstrap. */
+void crd_services_start(struct apiserver *a);
+void crd_services_stop(struct apiserver *a);
+void crd_services_free(struct crd_services *s);
 
 /* flow_status.c: the Dangling condition of FlowSchemas. It starts after the bootstrap. */
 void flow_status_start(struct apiserver *a);

@@ -121,6 +121,8 @@ static void see(struct extensions *s, const struct cached *o)
     SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     struct extension e;
+    if (t == NULL && memmem(o->json->data, o->json->size, "\"service\"", strlen("\"service\"")) == NULL)
+        return; /* a local one, of which there may be hundreds */
     if (t != NULL && (t->revision == o->revision || t->requesting != ASKS_NOTHING)) {
         t->round = s->round; /* a call in flight still uses it, so it is read again after the call */
     } else if (json_parse(d, bytes_slice(o->json), &tree, NULL) == 0 && extension_read(tree, &e)) {

@@ -1,4 +1,4 @@
-/* Schedules the passes of definitions.c, extensions.c, flow_status.c and policy_status.c. */
+/* Schedules the passes of the background tasks in this directory. */
 #include "common/base.h"
 
 #include "apiserver/cluster/reconciler.h"

@@ -106,6 +106,7 @@ struct apiserver {
     struct api_metrics count;
     struct request_counts request_counts;
     struct bootstrap *bootstrap;         /* NULL after the bootstrap */
+    struct crd_services *crd_services;   /* NULL: not yet bootstrapped */
     struct flow_status *flow_status;     /* NULL: not yet bootstrapped */
     struct policy_status *policy_status; /* likewise */
     struct cluster_release release;

@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/undo/objects.h"
 
+#include "common/kube/automanaged.h"
 #include "common/decimal.h"
 #include "common/env/clock.h"
 #include "common/kube/archive_api.h"
@@ -76,6 +77,7 @@ static const struct role_row {
     {"endpointslices.discovery.k8s.io", ROLE_REBUILT, "Service Endpoints", NULL},
     {"endpointslices.discovery.k8s.io", ROLE_REBUILT, NULL, is_managed_slice},
     {"endpoints", ROLE_REBUILT, NULL, follows_selector},
+    {"apiservices.apiregistration.k8s.io", ROLE_REBUILT, NULL, api_service_is_automanaged},
     {"configmaps", ROLE_REBUILT, NULL, is_generated},
     {"serviceaccounts", ROLE_REBUILT, NULL, is_plain_default},
     {"certificatesigningrequests.certificates.k8s.io", ROLE_REBUILT, NULL, NULL},
