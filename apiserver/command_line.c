@@ -4,6 +4,8 @@
 #include "apiserver/apiserver.h"
 #include "apiserver/request/job.h"
 #include "apiserver/fields/limits.h"
+#include "apiserver/fields/check.h"
+#include "apiserver/kinds/network/network.h"
 #include "apiserver/kinds/network/service_networks.h"
 #include "apiserver/proxy/component_metrics.h"
 #include "common/kube/version.h"
@@ -505,6 +507,15 @@ static bool read_minor(const char *version, unsigned *ret)
     return false;
 }
 
+/* An API server on loopback, as for tests, publishes no endpoint. */
+static bool is_endpoint_or_loopback(const char *address)
+{
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED(check_clear) struct check c = {0};
+    check_endpoint_ip(&c, json_new_str(d, address));
+    return c.count == 0 || slice_has_prefix(slice_str(address), SLICE("127.")) || strcmp(address, "::1") == 0;
+}
+
 static int take_advertise_address(struct command_line *o, struct err *reterr)
 {
     const char *port = strrchr(o->listen, ':');
@@ -513,6 +524,11 @@ static int take_advertise_address(struct command_line *o, struct err *reterr)
         return 0;
     if (!ip_read(slice_str(o->advertise_address), &address))
         return err_set(reterr, ERR_BAD_REQUEST, "--advertise-address must be an IP address");
+    if (memcmp(address.bytes, (uint8_t[sizeof address.bytes]){0}, address.size) == 0)
+        return 0; /* as in Kubernetes, that means none */
+    if (!is_endpoint_or_loopback(o->advertise_address))
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "--advertise-address may not be link-local, because it becomes an endpoint of the Service kubernetes");
 
     o->advertise = arena_printf(&o->given.memory, ip_family(&address) == IP_V6 ? "[%s]%s" : "%s%s", o->advertise_address, port);
     return 0;

@@ -125,7 +125,9 @@ void api_set_begins(struct registry *registry)
     } begins[] = {{&kind_binding, write_begin},
                   {&kind_componentstatus, components_begin},
                   {&kind_nodemetrics, usages_begin},
-                  {&kind_podmetrics, usages_begin}};
+                  {&kind_nodemetrics_v1, usages_begin},
+                  {&kind_podmetrics, usages_begin},
+                  {&kind_podmetrics_v1, usages_begin}};
     for (size_t i = 0; i < ARRAY_LEN(begins); i++)
         registry_of(registry, begins[i].kind)->begin = begins[i].begin;
 }

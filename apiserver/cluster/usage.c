@@ -393,7 +393,7 @@ static void find_nodes(struct usages *u)
 
 static const struct kind *measured_by(const struct kind *metrics)
 {
-    return metrics == &kind_nodemetrics ? &kind_node : &kind_pod;
+    return metrics->namespaced ? &kind_pod : &kind_node;
 }
 
 static void begin(struct api_request *r)

@@ -33,9 +33,16 @@ static bool is_built_in(struct slice group)
     return *k != NULL;
 }
 
-static struct groups groups_of(struct json *list, const char *name_path)
+/* A metrics-server takes the whole group over. Otherwise clients would prefer a built-in version that it lacks. */
+static struct groups groups_of(struct json *list, const char *name_path, const struct extension *const *servers,
+                               size_t n)
 {
     struct groups g = {list, name_path, 0};
+    for (size_t i = 0, at; i < n; i++)
+        if (slice_is(servers[i]->group, kind_nodemetrics.group) &&
+            find(list, name_path, servers[i]->group, &at) != NULL)
+            json_remove_element(list, at);
+
     for (struct json_iterator i = json_iterate(list); json_next(&i) && is_built_in(json_string_at(i.value, name_path));)
         g.leading++;
     return g;
@@ -74,7 +81,7 @@ static struct json *group_version(struct json_doc *d, const struct extension *e)
 
 void extensions_into_groups(struct json_doc *d, struct json *document, const struct extension *const *list, size_t n)
 {
-    struct groups groups = groups_of(json_get(document, "groups"), "name");
+    struct groups groups = groups_of(json_get(document, "groups"), "name", list, n);
     size_t at;
     for (size_t i = 0; i < n; i++) {
         struct json *group = find(groups.list, groups.name_path, list[i]->group, &at);
@@ -105,7 +112,7 @@ static struct json *aggregated_version(struct json_doc *d, const struct extensio
 void extensions_into_aggregated(struct json_doc *d, struct json *document, const struct extension *const *list,
                                 size_t n)
 {
-    struct groups groups = groups_of(json_get(document, "items"), "metadata.name");
+    struct groups groups = groups_of(json_get(document, "items"), "metadata.name", list, n);
     size_t at;
     for (size_t i = 0; i < n; i++) {
         struct json *group = find(groups.list, groups.name_path, list[i]->group, &at);

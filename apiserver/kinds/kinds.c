@@ -85,6 +85,8 @@ static const struct kind *const kinds[] = {
     &kind_flowschema,
     &kind_prioritylevelconfiguration,
     &kind_storageversionmigration,
+    &kind_nodemetrics_v1,
+    &kind_podmetrics_v1,
     &kind_nodemetrics,
     &kind_podmetrics,
     &kind_added,
@@ -141,6 +143,8 @@ static bool clash(const struct kind *a, const struct kind *b)
 {
     bool same_prefix = !a->never_stored && !b->never_stored && strcmp(a->storage_prefix, b->storage_prefix) == 0;
     bool same_name = strcmp(a->name, b->name) == 0 && strcmp(a->group, b->group) == 0;
+    if (a->never_stored && b->never_stored && same_name)
+        return strcmp(a->version, b->version) == 0;
     if (kinds_stored(a) == kinds_stored(b))
         return !same_prefix || (same_name && strcmp(a->version, b->version) == 0);
     return same_prefix || same_name;

@@ -18,6 +18,8 @@
 #include "apiserver/request/protobuf.h"
 #include "apiserver/request/watch_socket.h"
 #include "common/encoding/base64.h"
+#include "common/encoding/gzip.h"
+#include "common/kube/heartbeat.h"
 #include "common/kube/object.h"
 #include "common/kube/query.h"
 #include "common/kube/selector_index.h"
@@ -29,6 +31,7 @@
 #define FELL_BEHIND "too old resource version: this watch fell behind; list again"
 #define KEPT_EVENTS_MIN 64 /* fewer initial events are not worth the memory of kept items */
 #define VIEW_WINDOW_BYTES (64 * 1024) /* small, because only unwritten changes are merged */
+#define GZIP_PIECE_BYTES (128 * 1024) /* of initial events */
 
 struct watch_stream {
     struct api_request *request;
@@ -52,6 +55,9 @@ struct watch_stream {
     struct cached **initial;
     size_t initial_count, initial_next;
     struct proto_memo *memo; /* while many initial events are translated; else NULL */
+    bool compresses;
+    struct gzip_pieces gzip;
+    struct buf uncompressed; /* initial events that wait for more */
     struct heartbeat heartbeat;
     struct timer timeout, bookmark;
     uint64_t timeout_ms;
@@ -85,6 +91,7 @@ void watch_stream_free(struct watch_stream *w)
     fair_leave(&w->terms);
     watch_rights_free(w->rights);
     buf_release(&w->namespace);
+    buf_release(&w->uncompressed);
     metric_add(w->request->api->count.watches, -1);
     mem_free(w);
 }
@@ -136,17 +143,44 @@ static struct bytes *frame_new(struct watch_stream *w, enum event_type type, str
     return frame;
 }
 
+static void write_compressed(struct watch_stream *w, bool is_last)
+{
+    SCOPED(buf_release) struct buf out = {0};
+    if (w->uncompressed.size > 0)
+        gzip_piece(&w->gzip, buf_slice(&w->uncompressed), &out);
+    if (is_last)
+        gzip_pieces_end(&w->gzip, &out);
+    buf_release(&w->uncompressed);
+
+    struct bytes *piece = bytes_new(buf_slice(&out));
+    http_write(w->request->x, piece);
+    bytes_unref(piece);
+}
+
+static void write_parts(struct watch_stream *w, struct bytes *const *parts, size_t n)
+{
+    for (size_t i = 0; w->compresses && i < n; i++)
+        buf_append_slice(&w->uncompressed, bytes_slice(parts[i]));
+
+    if (!w->compresses && n == 1)
+        http_write(w->request->x, parts[0]);
+    else if (!w->compresses)
+        http_write_all(w->request->x, parts, n);
+    else if (w->initial_next == w->initial_count || w->uncompressed.size >= GZIP_PIECE_BYTES)
+        write_compressed(w, false);
+}
+
 /* An error or a bookmark, which the metric of events does not count. */
 static void send_notice(struct watch_stream *w, const char *type, struct slice object)
 {
     struct bytes *frame = frame_around(w, type, object);
-    http_write(w->request->x, frame);
+    write_parts(w, &frame, 1);
     bytes_unref(frame);
 }
 
 static void send(struct watch_stream *w, struct bytes *frame)
 {
-    http_write(w->request->x, frame);
+    write_parts(w, &frame, 1);
     metric_add(w->request->api->count.watch_events, 1);
 }
 
@@ -156,7 +190,7 @@ static void send_shared(struct watch_stream *w, enum event_type type, const stru
     struct apiserver *a = w->request->api;
     struct bytes *json = cached_json(o);
     struct bytes *const parts[] = {a->event_heads[type], json, a->event_end};
-    http_write_all(w->request->x, parts, ARRAY_LEN(parts));
+    write_parts(w, parts, ARRAY_LEN(parts));
     bytes_unref(json);
     metric_add(a->count.watch_events, 1);
 }
@@ -260,6 +294,8 @@ static void finish(struct watch_stream *w)
     watch_cache_leave(&w->watcher);
     fanout_leave(&w->member);
     w->roll_call = NULL;
+    if (w->compresses && w->request->x != NULL)
+        write_compressed(w, true);
     request_end_stream(w->request, true);
 }
 
@@ -509,6 +545,7 @@ static void pump(struct watch_stream *w)
     while (r->x != NULL && w->initial_next < w->initial_count && r->x->pending_bytes < STREAM_WINDOW_BYTES) {
         struct cached *o = w->initial[w->initial_next++];
         send_initial(w, o, &work);
+        work += w->compresses ? o->json_size : 0;
         cached_unref(o);
         if (flow_cuts(r) && r->x != NULL && r->x->pending_bytes - before + work >= RESPONSE_CHUNK_BYTES) {
             flow_sends(r, r->x->pending_bytes - before);
@@ -573,7 +610,11 @@ static bool begin_stream(struct watch_stream *w)
 {
     struct api_request *r = w->request;
     if (!watch_socket_wanted(r)) {
-        request_begin_stream(r, r->accept.protobuf ? PROTOBUF_TYPE ";stream=watch" : "application/json");
+        /* Views and heartbeats are written elsewhere. Only keelson's own clients ask for them. */
+        const struct http_request *q = &r->x->request;
+        w->compresses = w->tells_end && w->view == NULL && request_takes_gzip(r) &&
+                        http_header_get(q->headers, q->header_count, HEARTBEAT_HEADER).size == 0;
+        request_begin_coded(r, r->accept.protobuf ? PROTOBUF_TYPE ";stream=watch" : "application/json", w->compresses);
         heartbeat_start(&w->heartbeat, r);
         return true;
     }

@@ -122,7 +122,7 @@ static bool weighs_nothing(struct slice weight)
 }
 
 /* Does the client accept gzip (RFC 9110, section 12.5.3)? */
-static bool takes_gzip(const struct api_request *r)
+bool request_takes_gzip(const struct api_request *r)
 {
     struct slice rest = http_header_get(r->x->request.headers, r->x->request.header_count, "Accept-Encoding");
     while (rest.size > 0) {
@@ -252,7 +252,7 @@ static void respond_now(struct api_request *r, int status, const char *content_t
     r->api->hooks->responded(r, status, body);
     struct encoding e = {.protobuf = r->accept.protobuf && strcmp(content_type, "application/json") == 0,
                          .pretty = wants_pretty(r, content_type),
-                         .gzip = takes_gzip(r)};
+                         .gzip = request_takes_gzip(r)};
     const size_t weight = weight_of(&e, body.size);
     if (r->cache.location == NULL && request_wants_job(r, weight)) { /* a location is only borrowed */
         struct reply *p = reply_new(status, content_type, body, shared);
@@ -462,7 +462,12 @@ void request_fail_too_new(struct api_request *r, int64_t wanted, int64_t have)
 
 void request_begin_stream(struct api_request *r, const char *content_type)
 {
-    struct headers h = {.count = 0, .gzip = r->gzip != NULL};
+    request_begin_coded(r, content_type, r->gzip != NULL);
+}
+
+void request_begin_coded(struct api_request *r, const char *content_type, bool is_gzip)
+{
+    struct headers h = {.count = 0, .gzip = is_gzip};
     counts_responded(r, 200);
     r->api->hooks->stream_began(r, 200);
     headers_make(r, content_type, &h);
@@ -485,7 +490,7 @@ void request_begin_long(struct api_request *r, const char *content_type)
 {
     if (wants_pretty(r, content_type))
         r->pretty = NEW(struct pretty);
-    if (takes_gzip(r))
+    if (request_takes_gzip(r))
         r->gzip = gzip_new();
     request_begin_stream(r, content_type);
 }

@@ -52,6 +52,8 @@ void request_convert(struct api_request *r, const struct kv *stored, size_t coun
 
 /* Streamed responses. Each is completed with request_end_stream. */
 void request_begin_stream(struct api_request *r, const char *content_type);
+bool request_takes_gzip(const struct api_request *r);
+void request_begin_coded(struct api_request *r, const char *content_type, bool is_gzip); /* the caller compresses */
 /* Relays another server's status and headers unchanged. */
 void request_begin_relay(struct api_request *r, int status, const struct http_header *headers, size_t n);
 /* A long response, which is compressed if the client accepts that. Each piece of its body passes request_encode,

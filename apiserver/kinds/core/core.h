@@ -6,7 +6,7 @@
 
 extern const struct kind kind_binding, kind_componentstatus, kind_configmap, kind_event, kind_event_v1, kind_lease,
     kind_limitrange, kind_namespace, kind_node, kind_nodemetrics, kind_pod, kind_podmetrics, kind_podtemplate,
-    kind_priorityclass, kind_resourcequota, kind_runtimeclass, kind_secret;
+    kind_priorityclass, kind_resourcequota, kind_runtimeclass, kind_secret, kind_nodemetrics_v1, kind_podmetrics_v1;
 
 /* event.c */
 extern const struct type type_event_source;

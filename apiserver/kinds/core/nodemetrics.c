@@ -1,4 +1,4 @@
-/* NodeMetrics, metrics.k8s.io/v1beta1. It is never stored: cluster/usage.c queries the nodes for each read. */
+/* NodeMetrics, metrics.k8s.io. It is never stored: cluster/usage.c queries the nodes for each read. */
 #include "common/base.h"
 
 #include "apiserver/kinds/core/core.h"
@@ -16,6 +16,8 @@ static const struct field fields_node_metrics[] = {
 };
 static const struct type type_node_metrics = {
     .name = "NodeMetrics", .doc = "Resource usage of a node.", .fields = fields_node_metrics};
+static const struct type type_node_metrics_v1 = {
+    .name = "NodeMetrics", .doc = "Resource usage of a node.", .fields = fields_node_metrics};
 
 static void row(const struct json *o, const struct column_now *now, struct cells *out)
 {
@@ -27,17 +29,9 @@ static void row(const struct json *o, const struct column_now *now, struct cells
 }
 
 /* kubectl must find it by its kind, because this resource name also means Node. */
-const struct kind kind_nodemetrics = {
-    .group = "metrics.k8s.io",
-    .version = "v1beta1",
-    .name = "NodeMetrics",
-    .plural = "nodes",
-    .singular = "",
-    .namespaced = false,
-    .verbs = "get,list",
-    .type = &type_node_metrics,
-    .columns = metrics_columns,
-    .row = row,
-    .never_stored = true,
-    .no_generation = true,
-};
+#define NODE_METRICS                                                                                                   \
+    .group = "metrics.k8s.io", .name = "NodeMetrics", .plural = "nodes", .singular = "", .namespaced = false,          \
+    .verbs = "get,list", .columns = metrics_columns, .row = row, .never_stored = true, .no_generation = true
+
+const struct kind kind_nodemetrics = {NODE_METRICS, .version = "v1beta1", .type = &type_node_metrics};
+const struct kind kind_nodemetrics_v1 = {NODE_METRICS, .version = "v1", .type = &type_node_metrics_v1, .since = 37};

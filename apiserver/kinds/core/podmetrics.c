@@ -1,4 +1,4 @@
-/* PodMetrics, metrics.k8s.io/v1beta1. It is never stored: cluster/usage.c queries the nodes for each read. */
+/* PodMetrics, metrics.k8s.io. It is never stored: cluster/usage.c queries the nodes for each read. */
 #include "common/base.h"
 
 #include "apiserver/kinds/core/core.h"
@@ -31,6 +31,8 @@ static const struct field fields_pod_metrics[] = {
 };
 static const struct type type_pod_metrics = {
     .name = "PodMetrics", .doc = "Resource usage of a pod's containers.", .fields = fields_pod_metrics};
+static const struct type type_pod_metrics_v1 = {
+    .name = "PodMetrics", .doc = "Resource usage of a pod's containers.", .fields = fields_pod_metrics};
 
 static void sum_cell(const struct json *o, const char *path, struct cells *out)
 {
@@ -56,17 +58,9 @@ static void row(const struct json *o, const struct column_now *now, struct cells
 }
 
 /* kubectl must find it by its kind, because this resource name also means Pod. */
-const struct kind kind_podmetrics = {
-    .group = "metrics.k8s.io",
-    .version = "v1beta1",
-    .name = "PodMetrics",
-    .plural = "pods",
-    .singular = "",
-    .namespaced = true,
-    .verbs = "get,list",
-    .type = &type_pod_metrics,
-    .columns = metrics_columns,
-    .row = row,
-    .never_stored = true,
-    .no_generation = true,
-};
+#define POD_METRICS                                                                                                    \
+    .group = "metrics.k8s.io", .name = "PodMetrics", .plural = "pods", .singular = "", .namespaced = true,             \
+    .verbs = "get,list", .columns = metrics_columns, .row = row, .never_stored = true, .no_generation = true
+
+const struct kind kind_podmetrics = {POD_METRICS, .version = "v1beta1", .type = &type_pod_metrics};
+const struct kind kind_podmetrics_v1 = {POD_METRICS, .version = "v1", .type = &type_pod_metrics_v1, .since = 37};

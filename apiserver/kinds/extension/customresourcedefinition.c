@@ -4,6 +4,7 @@
 #include "apiserver/custom/custom.h"
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/lookup.h"
+#include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/extension/custom_status.h"
 #include "apiserver/kinds/extension/extension.h"
@@ -13,6 +14,7 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 static const char *const scopes[] = {"Cluster", "Namespaced", NULL};
 static const char *const strategies[] = {"None", "Webhook", NULL};
@@ -799,6 +801,53 @@ static void check_update(struct check *c, const struct json *object, const struc
                          "unable to load root certificates: unable to parse bytes as PEM block");
 }
 
+static const struct column columns[] = {
+    {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique in the cluster."},
+    {.name = "Scope", .type = "string", .doc = "Cluster or Namespaced."},
+    {.name = "Versions", .type = "string", .doc = "The served versions."},
+    {.name = "Created At", .type = "date", .doc = "Time at which the object was created."},
+    {.name = "Group", .type = "string", .priority = 1, .doc = "API group."},
+    {.name = "Kind", .type = "string", .priority = 1, .doc = "Kind of its objects."},
+    {.name = "ShortNames", .type = "string", .priority = 1, .doc = "Short names of the resource."},
+    {.name = "Established", .type = "boolean", .priority = 1, .doc = "Whether the resource is served."},
+    {.name = NULL},
+};
+
+static int by_text(const void *a, const void *b) { return strcmp(*(const char *const *)a, *(const char *const *)b); }
+
+static void versions_cell(const struct json *versions, struct cells *out)
+{
+    SCOPED(arena_clear) struct arena memory = {0};
+    SCOPED(buf_release) struct buf text = {0};
+    const char **served = arena_alloc(&memory, (json_size(versions) + 1) * sizeof *served);
+    size_t count = 0;
+    for (struct json_iterator i = json_iterate(versions); json_next(&i);)
+        if (json_bool_at(i.value, "served", false))
+            served[count++] = arena_printf(&memory, "%.*s%s", SLICE_ARGS(json_string_at(i.value, "name")),
+                                           json_bool_at(i.value, "storage", false) ? "(storage)" : "");
+    qsort((void *)served, count, sizeof *served, by_text);
+
+    for (size_t i = 0; i < count; i++)
+        buf_printf(&text, "%s%s", i == 0 ? "" : ",", served[i]);
+    cells_add(out, buf_slice(&text));
+}
+
+static void row(const struct json *o, UNUSED const struct column_now *now, struct cells *out)
+{
+    SCOPED(buf_release) struct buf names = {0};
+    for (struct json_iterator i = json_iterate(json_at(o, "spec.names.shortNames")); json_next(&i);)
+        buf_printf(&names, "%s%.*s", i.position == 1 ? "" : ",", SLICE_ARGS(json_string(i.value)));
+
+    cells_add(out, json_string_at(o, "metadata.name"));
+    cells_add(out, json_string_at(o, "spec.scope"));
+    versions_cell(json_at(o, "spec.versions"), out);
+    cells_add(out, json_string_at(o, "metadata.creationTimestamp"));
+    cells_add(out, json_string_at(o, "spec.group"));
+    cells_add(out, json_string_at(o, "spec.names.kind"));
+    cells_add(out, buf_slice(&names));
+    cells_bool(out, custom_condition(o, "Established"));
+}
+
 static const char *const short_names[] = {"crd", "crds", NULL};
 static const struct subresource subresources[] = {
     {"status", "apiextensions.k8s.io", "v1", "CustomResourceDefinition", "get,patch,update", CONNECTS_NOT},
@@ -817,6 +866,8 @@ const struct kind kind_customresourcedefinition = {
     .verbs = "create,delete,deletecollection,get,list,patch,update,watch",
     .type = &type_custom_resource_definition,
     .subresources = subresources,
+    .columns = columns,
+    .row = row,
     .prepare_create = prepare_create,
     .prepare_update = prepare_update,
     .check_update = check_update,

@@ -21,7 +21,7 @@ expect "no other labels" "^No resources found" "$(kubectl top pods -l app=none 2
 expect "a pod by name" "^web-[^ ]+ +$use" "$(kubectl top pod "$(kubectl get pods -o 'jsonpath={.items[0].metadata.name}')" 2>&1)"
 until_output 20 "top nodes" '^node-2 +[0-9]+m +[0-9]+% +[0-9]+Mi +[0-9]+%' kubectl top nodes --sort-by=memory
 until_output 20 "a table" '^node-1 +[0-9]+' kubectl get nodemetrics
-expect "discovery" '^pods +metrics.k8s.io/v1beta1 +true +PodMetrics' "$(kubectl api-resources --api-group=metrics.k8s.io 2>&1)"
+expect "discovery" '^pods +metrics.k8s.io/v1 +true +PodMetrics' "$(kubectl api-resources --api-group=metrics.k8s.io 2>&1)"
 raw=$(kubectl get --raw /apis/metrics.k8s.io/v1beta1/namespaces/default/pods 2>&1)
 expect "as metrics-server tells it" '"timestamp":"[-0-9]+T[0-9:]+Z","window":"[0-9.]+s","containers":\[\{"name":"demo","usage":\{"cpu":"[0-9]+n","memory":"[0-9]+Ki"' "$raw"
 kubectl create rolebinding looks --clusterrole=view --user=ann >/dev/null || fail "rolebinding"

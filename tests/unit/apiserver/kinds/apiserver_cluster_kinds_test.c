@@ -1035,7 +1035,7 @@ static const struct {
     {&kind_validatingwebhookconfiguration, "{'metadata':{'name':'x','creationTimestamp':'2026-01-02T03:04:00Z'}}",
      "['x',0,'5s']"},
     {&kind_customresourcedefinition, "{'metadata':{'name':'x','creationTimestamp':'2026-01-02T03:04:00Z'}}",
-     "['x','2026-01-02T03:04:00Z']"},
+     "['x','','','2026-01-02T03:04:00Z','','','',false]"},
     {&kind_apiservice,
      "{'metadata':{'name':'x','creationTimestamp':'2026-01-02T03:04:00Z'},'spec':{'service':{'name':'s"
      "','namespace':'n'}},'status':{'conditions':[{'type':'Available','status':'False','reason':'Missi"
