@@ -528,7 +528,7 @@ static int take_advertise_address(struct command_line *o, struct err *reterr)
         return 0; /* as in Kubernetes, that means none */
     if (!is_endpoint_or_loopback(o->advertise_address))
         return err_set(reterr, ERR_BAD_REQUEST,
-                       "--advertise-address may not be link-local, because it becomes an endpoint of the Service kubernetes");
+                       "--advertise-address may not be link-local: it becomes an endpoint of the Service kubernetes");
 
     o->advertise = arena_printf(&o->given.memory, ip_family(&address) == IP_V6 ? "[%s]%s" : "%s%s", o->advertise_address, port);
     return 0;

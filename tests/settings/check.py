@@ -17,11 +17,12 @@ from flag_table import COMPONENTS, Row, rows
 
 SINCE_1_35 = {
     "--concurrent-device-taint-eviction-syncs",
+    "--concurrent-disruption-syncs",
     "--concurrent-resourceclaim-syncs",
     "--min-compatibility-version",
     "--tls-curve-preferences",
 }
-SAMPLES = {"host": "::1", "gates": "SidecarContainers=true,kube:MemoryQoS=false"}
+SAMPLES = {"host": "::1", "gates": "SidecarContainers=true,kube:QOSReserved=false"}
 
 
 def ask(program: str, *flags: str) -> subprocess.CompletedProcess[str]:
@@ -44,7 +45,7 @@ def accepted_words(row: Row) -> list[str]:
 
 def refused_values(row: Row) -> set[str]:
     if row.form == "gates":
-        return {"MemoryQoS=true", "MemoryQoS=false,WatchList=false", "AllBeta=false"}
+        return {"QOSReserved=true", "QOSReserved=false,WatchList=false", "AllBeta=false"}
     if row.state != "absent" and not row.values:
         return set()
     return {"true", "false"} - set(row.values) if row.is_boolean else {"77"}

@@ -51,6 +51,7 @@ flags="--authorization-mode=Node,RBAC,Webhook --authorization-webhook-config-fil
     --authentication-token-webhook-config-file=$work/authenticate.yaml --token-auth-file=$work/tokens --enable-bootstrap-token-auth
     --oidc-issuer-url=https://127.0.0.1:$port --oidc-client-id=keelson --oidc-ca-file=$work/server.crt --oidc-username-prefix=o:
     --oidc-groups-claim=groups --requestheader-client-ca-file=$work/front.crt --requestheader-username-headers=X-Remote-User
+    --requestheader-group-headers=X-Remote-Group
     --audit-policy-file=$policy --audit-log-path=$work/audit/{master}.log --encryption-provider-config=$config"
 out=$(keelson up --masters 1 --nodes 0 --apiserver-arguments "$(tr -s '\n ' '  ' <<<"$flags")" 2>&1) || fail "keelson up: $out"
 # shellcheck disable=SC1091 # written by keelson up
@@ -92,6 +93,9 @@ expect "a bootstrap token" '^system:bootstrap:abcdef \["system:bootstrappers","s
 # Over HTTP/2, curl 7.88 loses a response that arrives before it has sent the body, as the refusal of an anonymous client may.
 front() { curl -sS --http1.1 --cacert "$work/ca.crt" "$@" -H 'X-Remote-User: mia' -H 'Content-Type: application/json' -d '{}' "$server/apis/authentication.k8s.io/v1/selfsubjectreviews"; }
 expect "whom a proxy names" '"username": ?"mia"' "$(front --cert "$work/front.crt" --key "$work/front.key")"
+seq -f 'X-Remote-Group: a-group-of-the-directory-%g' 3000 >"$work/groups"
+expect "with many groups" '^3001$' \
+    "$(front --cert "$work/front.crt" --key "$work/front.key" -H "@$work/groups" | jq '.status.userInfo.groups | length')"
 expect "whom anybody names" 'User \\"system:anonymous\\" cannot create' "$(front)"
 
 step "access"
@@ -130,7 +134,8 @@ expect "rsctl says so" '^k8s:enc:aesgcm:v1:one: \(encrypted: [0-9]+ bytes' "$(rs
 expect "an old one is read" '^c2VzYW1l$' "$(kubectl get secret plain -o 'jsonpath={.data.word}')"
 keys "$second" "$first"
 until_true 10 "the second key" reread 2
-kubectl get secrets -A -o json | kubectl replace -f - >/dev/null || fail "replace"
+kubectl wait --for=condition=Succeeded --timeout=60s "$(kubectl create -o name -f examples/migrate-secrets.yaml)" >/dev/null ||
+    fail "the migration"
 for name in plain young; do
     expect "$name under the new key" '^k8s:enc:aesgcm:v1:two:' "$(stored "$name")"
     expect "$name is read" '^c2VzYW1l$' "$(kubectl get secret "$name" -o 'jsonpath={.data.word}')"
@@ -147,7 +152,6 @@ expect "all of them" 'plain.*young' "$(kubectl get secrets -o name | tr '\n' ' '
 keelson kill master-1 >/dev/null && keelson start master-1 >/dev/null || fail "restart"
 until_true 20 "read by a new process" kubectl get secret plain
 expect "its word" '^c2VzYW1l$' "$(kubectl get secret young -o 'jsonpath={.data.word}')"
-# It expires only now: a Secret that is deleted between `kubectl get` and `kubectl replace` above would fail the latter.
 kubectl patch secret -n kube-system bootstrap-token-abcdef -p "{\"stringData\":{\"expiration\":\"$(date -u -d '+2 seconds' +%FT%TZ)\"}}" >/dev/null ||
     fail "shorten the bootstrap token's lifetime"
 gone() { ! kubectl get secret -n kube-system bootstrap-token-abcdef; }

@@ -55,6 +55,7 @@ rbac=(--authorization-mode RBAC)
 extract_samples
 kubeconfig billing authorize
 touch "$work/authentication.yaml"
+mkdir "$work/policies"
 echo key1 >"$work/state"
 background kms node tests/e2e/lib/kms_plugin.js "$work/socket.sock" "$work/state"
 start_mock

@@ -1,5 +1,5 @@
 # For the tests of the API server's configuration files: a store and an API server on loopback, and config_server.js at $mock.
-# With E2E_APISERVER=real the API server is kube-apiserver 1.34, which must meet the same expectations. Sourced after lib.sh.
+# With E2E_APISERVER=real the API server is kube-apiserver 1.37, which must meet the same expectations. Sourced after lib.sh.
 # shellcheck shell=bash disable=SC2154 # lib.sh sets $work and $bin
 base=${E2E_PORT:-22000}
 own_ports base
@@ -47,7 +47,7 @@ start_store() { # flags…
 ours=("$bin/apiserver" --store "$(at 2)" --tls-cert "$work/server.crt" --tls-key "$work/server.key" --token-auth-file "$work/tokens")
 start_real() { # number of the port, flags…
     local peer
-    peer=$(HOME=$(getent passwd "$(id -u)" | cut -d: -f6) tests/support/kube_apiserver.sh 1.34.3) || fail "$peer"
+    peer=$(HOME=$(getent passwd "$(id -u)" | cut -d: -f6) tests/support/kube_apiserver.sh 1.37.3) || fail "$peer"
     background etcd "$peer/etcd" --data-dir "$work/etcd" --listen-client-urls "http://$(at 3)" --advertise-client-urls "http://$(at 3)" \
         --listen-peer-urls "http://$(at 4)" --initial-advertise-peer-urls "http://$(at 4)" --initial-cluster "default=http://$(at 4)" --unsafe-no-fsync
     background kube-apiserver "$peer/kube-apiserver" --etcd-servers "http://$(at 3)" --bind-address 127.0.0.1 --secure-port "$((base + $1))" \

@@ -4,7 +4,7 @@
 hosts=1
 . tests/e2e/lib/hosts.bash
 files=$work/files
-mkdir -m 700 "$files" "$files/plugins"
+mkdir -m 700 "$files" "$files/plugins" "$files/policies"
 echo secret >"$files/token"
 cat >"$files/hook.kubeconfig" <<'YAML'
 clusters: [{name: hook, cluster: {server: "https://127.0.0.1:22000"}}]
@@ -28,8 +28,29 @@ echo "$credentials" >"$files/plugins/mutating.yaml"
 cat >"$files/admission.yaml" <<YAML
 apiVersion: apiserver.config.k8s.io/v1
 kind: AdmissionConfiguration
-plugins: [{name: MutatingAdmissionWebhook, path: plugins/mutating.yaml}, {name: ValidatingAdmissionWebhook, configuration: $credentials}]
+plugins:
+- {name: MutatingAdmissionWebhook, path: plugins/mutating.yaml}
+- {name: ValidatingAdmissionWebhook, configuration: $credentials}
+- name: ValidatingAdmissionPolicy
+  configuration: {apiVersion: apiserver.config.k8s.io/v1, kind: ValidatingAdmissionPolicyConfiguration,
+    staticManifestsDir: $files/policies}
 YAML
+forbid() { # a name
+    cat >"$files/policies/$1.yaml" <<YAML
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: $1.static.k8s.io}
+spec:
+  matchConstraints: {resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [configmaps]}]}
+  validations: [{expression: "object.metadata.name != '$1'"}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: $1.static.k8s.io}
+spec: {policyName: $1.static.k8s.io, validationActions: [Deny]}
+YAML
+}
+forbid first
 echo '{apiVersion: apiserver.config.k8s.io/v1, kind: AuthenticationConfiguration, jwt: []}' >"$files/authentication.yaml"
 cat >"$work/keelson.yaml" <<YAML
 audit: Metadata
@@ -58,3 +79,12 @@ nsenter --net="/run/netns/$name-1" unshare --mount --propagation private sh -ec 
 helpers+=("$!")
 until_output 20 "the API server serves" '^ok$' on 1 curl -ksS --noproxy '*' "https://$network.1:6443/livez"
 expect "its user" '^Uid:\s64001' "$(cat "/proc/$!/status")"
+
+step "the copy of a directory of manifests follows its files"
+unit=$!
+copies() { cat "/proc/$unit/root/run/keelson/apiserver/"*-manifests/* | sed -n 's/^metadata: {name: \([a-z]*\).*/\1/p' | uniq; }
+expect "the first copy" '^first$' "$(copies)"
+rm "$files/policies/first.yaml" && forbid second
+nsenter --target "$unit" --mount --net "$bin/keelson" run --prepare apiserver --dir "$work/1" || fail "copy again"
+[ "$(copies)" = second ] || fail "the copies: $(copies)"
+until_true 10 "the reload" grep -rq 'reloaded the manifest_admission configuration' "$work/unit.log" "$work/1/logs"

@@ -187,6 +187,8 @@ static void libraries(void **state)
         "url('mailto:a') != url('mailto:b') && url('http://u@a') != url('http://a') && url('/#a') != url('/#b')",
         "url('HTTP://a/') == url('http://a/')",
         "sign(quantity('-1')) == -1",
+        "quantity('99999999999999999999').add(1) == quantity('100E')",
+        "quantity('20E').isGreaterThan(quantity('10E')) && quantity('9Ei') == quantity('10Ei')",
         "quantity('1Gi').isGreaterThan(quantity('1G')) && quantity('1500m').add(quantity('500m')).asInteger() == 2",
         "quantity('50k').sub(1).compareTo(quantity('49999')) == 0 && !quantity('1500m').isInteger()",
         "isQuantity('200M') && !isQuantity('200 M') && quantity('-1').sign() == -1",

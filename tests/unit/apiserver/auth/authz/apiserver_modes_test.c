@@ -26,6 +26,8 @@ static int webhook(void *arg, const struct http_call *c, struct buf *out)
                    strstr(asked->data, "labelSelector") != NULL ? "selected" : "all");
     else if (strstr(asked->data, "\"subresource\":\"network\"") != NULL)
         buf_printf(out, "{\"status\":{\"%s\":true}}", strstr(asked->data, "barred") != NULL ? "denied" : "allowed");
+    else if (strstr(asked->data, "\"name\":\"barred\"") != NULL || strstr(asked->data, "\"name\":\"*\"") != NULL)
+        buf_append_str(out, "{\"status\":{\"denied\":true}}");
     else if (strstr(asked->data, "\"user\":\"yes\"") != NULL)
         buf_append_str(out, "{\"status\":{\"allowed\":true}}");
     else if (strstr(asked->data, "\"user\":\"no\"") != NULL)
@@ -276,6 +278,43 @@ static void test_inside(void **state)
     buf_release(&text);
 }
 
+static struct http_header many_groups[300];
+
+static void send_with_groups(struct server *s, struct client *c)
+{
+    c->peer = (struct net_peer){.common_name = "yes"};
+    c->x = (struct http_exchange){.ops = &client_ops,
+                                  .request = {.method = SLICE("GET"),
+                                              .path = SLICE("/version"),
+                                              .headers = many_groups,
+                                              .header_count = ARRAY_LEN(many_groups),
+                                              .peer = &c->peer}};
+    api_handle(s->f->api, &c->x);
+    direct_run_ms(&s->f->d, 10000);
+}
+
+/* A request keeps only PENDING_WEBHOOKS_MAX responses. */
+static void a_webhook_is_asked_about_each_of_many_groups(UNUSED void **state)
+{
+    struct server s;
+    struct client allowed = {.status = 0}, refused = {.status = 0};
+    SCOPED(arena_clear) struct arena names = {0};
+    server_begin(&s, "Webhook");
+    many_groups[0] = (struct http_header){SLICE("Impersonate-User"), SLICE("yes")};
+    for (size_t i = 1; i < ARRAY_LEN(many_groups); i++)
+        many_groups[i] = (struct http_header){SLICE("Impersonate-Group"), slice_str(arena_printf(&names, "g%zu", i))};
+    send_with_groups(&s, &allowed);
+    assert_int_equal(allowed.status, 200);
+
+    many_groups[250].value = SLICE("barred");
+    send_with_groups(&s, &refused);
+    assert_int_equal(refused.status, 403);
+    assert_non_null(strstr(refused.answer.data, "barred"));
+    client_release(&allowed);
+    client_release(&refused);
+    server_end(&s);
+}
+
 /* The client leaves, and the apiserver closes, while the server is asked. */
 static void test_left_alone(void **state)
 {
@@ -364,6 +403,7 @@ int main(void)
                                        cmocka_unit_test(test_review),
                                        cmocka_unit_test(test_kept),
                                        cmocka_unit_test(test_inside),
+                                       cmocka_unit_test(a_webhook_is_asked_about_each_of_many_groups),
                                        cmocka_unit_test(test_left_alone),
                                        cmocka_unit_test(test_policies_wait_for_the_webhook)};
     return cmocka_run_group_tests(tests, NULL, NULL);
