@@ -57,8 +57,11 @@ struct sweep {
 static void delete_outdated(void *arg, struct object *o)
 {
     const struct sweep *s = arg;
-    if (o != s->current && !o->deleting && slice_has_prefix(o->name, SLICE(PREFIX)))
-        plan_delete(s->plan, BUNDLES, o, "");
+    if (o == s->current || o->deleting || !slice_has_prefix(o->name, SLICE(PREFIX)))
+        return;
+
+    plan_premise(s->plan, BUNDLES, s->current, "spec");
+    plan_delete(s->plan, BUNDLES, o, "");
 }
 
 static void reconcile(const struct view *v, struct slice key, struct plan *plan)

@@ -68,8 +68,8 @@ static void refuse_chain(struct check *c, const struct json *object, const char 
     check_fail_text_at(c, CHAIN, CHECK_INVALID, json_string_at(object, CHAIN), "%s", text);
 }
 
-/* Takes the leaf off `chain`. */
-static void check_leaf(struct check *c, const struct json *object, struct slice *chain, struct pki_facts *ret)
+/* Takes the leaf off `chain`. False: it is not a certificate for the requested key. */
+static bool check_leaf(struct check *c, const struct json *object, struct slice *chain, struct pki_facts *ret)
 {
     SCOPED(pem_block_release) struct pem_block leaf = {0};
     SCOPED(buf_release) struct buf request = {0};
@@ -82,11 +82,14 @@ static void check_leaf(struct check *c, const struct json *object, struct slice 
     else if (!pki_facts_read(buf_slice(&leaf.bytes), ret))
         refuse_chain(c, object, "leaf certificate does not parse as valid X.509");
     if (c->count > 0)
-        return;
+        return false;
 
     pki_text_names(buf_slice(&leaf.bytes), check_name, c);
-    if (!pki_has_requested_key(buf_slice(&leaf.bytes), buf_slice(&request)))
-        refuse_chain(c, object, "leaf certificate was not issued to the requested public key");
+    if (pki_has_requested_key(buf_slice(&leaf.bytes), buf_slice(&request)))
+        return true;
+
+    refuse_chain(c, object, "leaf certificate was not issued to the requested public key");
+    return false;
 }
 
 static int64_t seconds_at(struct check *c, const struct json *object, const char *path, const char *rule)
@@ -148,9 +151,7 @@ static void check_issued(struct check *c, const struct json *object, int64_t now
     struct pki_facts leaf = {0};
 
     check_text_size(c, object, CHAIN, CHAIN_BYTES_MAX);
-    if (c->count == 0)
-        check_leaf(c, object, &chain, &leaf);
-    if (c->count == 0)
+    if (c->count == 0 && check_leaf(c, object, &chain, &leaf))
         check_times(c, object, &leaf, now_s);
     check_intermediates(c, object, chain);
 }

@@ -38,13 +38,26 @@ static const struct type type_cluster_trust_bundle = {.name = "ClusterTrustBundl
                                                       .fields = fields_cluster_trust_bundle,
                                                       .check = check_names};
 
+static void check_name_at(struct check *c, const struct json *o, const char *path, bool is_prefix)
+{
+    const struct slice name = json_string_at(o, path);
+    if (name.size == 0)
+        return;
+
+    SCOPED_TEXT char *whole = mem_dup(name.data, name.size + 1);
+    if (is_prefix && whole[name.size - 1] == '-')
+        whole[name.size - 1] = 'a';
+
+    SCOPED_TEXT char *fault = trust_bundle_name_fault(json_string_at(o, "spec.signerName"), slice_of(whole, name.size));
+    if (fault != NULL)
+        check_fail_text_at(c, path, CHECK_INVALID, name, "%s", fault);
+}
+
 static void check_names(struct check *c, const struct json *o)
 {
-    const struct slice signer = json_string_at(o, "spec.signerName"), name = json_string_at(o, "metadata.name");
-    struct err why;
-    if (name.size > 0 && trust_bundle_name_check(signer, name, &why) != 0)
-        check_fail_text_at(c, "metadata.name", CHECK_INVALID, name, "%s", why.message);
-    if (signer.size > 0)
+    check_name_at(c, o, "metadata.generateName", true);
+    check_name_at(c, o, "metadata.name", false);
+    if (json_string_at(o, "spec.signerName").size > 0)
         check_member(c, o, "spec.signerName", check_signer_name);
 }
 

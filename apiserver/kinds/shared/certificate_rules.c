@@ -88,18 +88,18 @@ static char *replaced(struct slice text, char old, char new)
 
 char *signer_with_colon(struct slice signer) { return replaced(signer, '/', ':'); }
 
-int trust_bundle_name_check(struct slice signer, struct slice name, struct err *reterr)
+char *trust_bundle_name_fault(struct slice signer, struct slice name)
 {
-    if (signer.size == 0 && text_has(name, ":"))
-        return err_set(reterr, ERR_INVALID, "ClusterTrustBundle without signer name must not have \":\" in its name");
-    if (signer.size == 0)
-        return name_check_subdomain(name, reterr);
+    SCOPED_TEXT char *start = signer_with_colon(signer);
+    SCOPED_TEXT char *prefix = mem_printf("%s%s", start, signer.size > 0 ? ":" : "");
+    struct err why;
 
-    SCOPED_TEXT char *start = signer_with_colon(signer), *prefix = mem_printf("%s:", start);
+    if (signer.size == 0 && text_has(name, ":"))
+        return mem_strdup("ClusterTrustBundle without signer name must not have \":\" in its name");
     if (!slice_has_prefix(name, slice_str(prefix)))
-        return err_set(reterr, ERR_INVALID, "ClusterTrustBundle for signerName %.*s must be named with prefix %s",
-                       SLICE_ARGS(signer), prefix);
-    return name_check_subdomain(slice_from(name, strlen(prefix)), reterr);
+        return mem_printf("ClusterTrustBundle for signerName %.*s must be named with prefix %s", SLICE_ARGS(signer),
+                          prefix);
+    return name_check_subdomain(slice_from(name, strlen(prefix)), &why) == 0 ? NULL : mem_strdup(why.message);
 }
 
 /* --- projected sources --- */
@@ -109,12 +109,12 @@ static void check_bundle_reference(struct check *c, const struct json *v)
     const struct slice name = json_string(v);
     const char *colon = memrchr(name.data, ':', name.size);
     SCOPED_TEXT char *signer = replaced(slice_of(name.data, colon == NULL ? 0 : (size_t)(colon - name.data)), ':', '/');
-    struct err why;
+    SCOPED_TEXT char *fault = trust_bundle_name_fault(slice_str(signer), name);
 
     if (name.size == 0)
         check_fail(c, CHECK_REQUIRED, NULL, "must be a valid object name");
-    if (trust_bundle_name_check(slice_str(signer), name, &why) != 0)
-        check_fail(c, CHECK_INVALID, v, "not a valid clustertrustbundlename: %s", why.message);
+    if (fault != NULL)
+        check_fail(c, CHECK_INVALID, v, "not a valid clustertrustbundlename: %s", fault);
 }
 
 void check_trust_bundle_projection(struct check *c, const struct json *v)

@@ -5,15 +5,14 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/kind.h"
 #include "common/base.h"
-#include "common/err.h"
 
 #define CERTIFICATE_SECONDS_MIN 3600
 
 void check_signer_name(struct check *c, const struct json *v); /* NULL and "" are missing */
 void check_signer_annotations(struct check *c, const struct json *v);
 int64_t certificate_seconds_max(struct slice signer);
-/* The name of a ClusterTrustBundle of `signer`, which may be empty. ERR_INVALID with Kubernetes' message. */
-int trust_bundle_name_check(struct slice signer, struct slice name, struct err *reterr);
+/* Why a ClusterTrustBundle of `signer`, which may be empty, cannot have this name. NULL: it can. The caller frees it. */
+char *trust_bundle_name_fault(struct slice signer, struct slice name);
 char *signer_with_colon(struct slice signer); /* as in names of objects and resources; the caller frees it */
 
 extern const struct type type_cluster_trust_bundle_projection; /* volume_types.c */
