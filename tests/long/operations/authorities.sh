@@ -131,6 +131,11 @@ for i in 1 2 3; do
     expect "the store of host $i" "keelson-store-ca [0-9a-f]+" "$(signed "$i" 2380 -cert "$work/$i/pki/store-master.crt" -key "$work/$i/pki/store-master.key")"
 done
 
+bundle_follows() { # the only bundle has the CAs that the hosts trust
+    [ "$(kubectl get clustertrustbundles -o 'jsonpath={.items[*].spec.trustBundle}')" = "$(cat "$work/1/pki/ca.crt")" ]
+}
+until_true 30 "the trust bundle has the new CA" bundle_follows
+
 step "the last step waits for a node"
 expect "a node is away" "these nodes have no new certificates yet.*: echo" "$(host 2 pki rotate-ca --finish 2>&1)"
 host 5 start node >/dev/null && host 5 start balance >/dev/null || fail "the node comes back"
@@ -169,6 +174,7 @@ host 2 kubeconfig --user ann >"$work/ann" && as_ann >/dev/null || fail "a new ku
 kubectl exec web -- sh -c 'curl -sSf -m 10 --cacert /tmp/old.crt -H "Authorization: Bearer $(cat /var/run/secrets/kubernetes.io/serviceaccount/token)" https://kubernetes.default.svc/api/v1/namespaces/default/pods' >/dev/null ||
     fail "a program in a pod has to be started anew"
 for i in 1 2 3 4 5; do [ "$(grep -c BEGIN "$work/$i/pki/ca.crt")" = 1 ] || fail "host $i trusts more than one"; done
+until_true 30 "the trust bundle has lost the old CA" bundle_follows
 kubectl get secret,configmap -A | grep keelson-authorities && fail "something of the exchange is left"
 kubectl patch configmap moving -p '{"data":{"n":"last"}}' >/dev/null || fail "the last write"
 seen() { [ "$(tail -n 1 "$work/watched")" = last ]; }
