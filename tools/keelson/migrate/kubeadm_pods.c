@@ -239,7 +239,7 @@ int kubeadm_stop_etcd(struct move_host *h, struct err *reterr)
     return rv <= 0 ? rv : err_set(reterr, ERR_CONFLICT, "kube-apiserver runs again, as process %d", rv);
 }
 
-/* Members that start together wait seven seconds for each other in their check for corruption. */
+/* Members that start together wait for each other in their check for corruption: 7 seconds, or 27 in etcd 3.7. */
 void kubeadm_await_etcd_turn(struct move_host *h)
 {
     struct slice previous = {0};
