@@ -176,7 +176,7 @@ group_node() {
     e2e 15 credential_providers E2E_AGENT=kubelet
     for test in pods pod_settings exec volumes csi pull_secrets credential_providers eviction static_pods metrics image_command \
         node_directories disk_pressure start_on_full_disk eviction_order unused_images single_writer node_upgrade host_ports \
-        runtime_rules; do
+        runtime_rules pod_certificates; do
         e2e 15 "$test" E2E_RUNTIME=containerd
     done
 }

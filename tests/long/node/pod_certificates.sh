@@ -133,6 +133,7 @@ for ca in first second retired; do make_ca $ca; done
 publish retired dead retired
 peer server RSA3072 serve
 until_output 30 "no certificate" 'FailedMount.*"tls" : credential bundle is not issued yet' events_of server
+until_true 60 "its request" pending server
 expect "the request" '^\["node-1",3600,\{"a.b/c":"d"\},"Pod"\]$' "$(pending server | jq -c '[(.spec |
     .nodeName, .maxExpirationSeconds, .unverifiedUserAnnotations), .metadata.ownerReferences[0].kind]')"
 sign server 600
@@ -169,7 +170,7 @@ LD_PRELOAD=$faketime FAKETIME_TIMESTAMP_FILE=$work/clock FAKETIME_NO_CACHE=1 FAK
 publish two live first second
 until_output 60 "both CAs, each once" '^2$' count_certificates server ca.pem
 [ "$(file_of server key.pem)" = "$key" ] || fail "the key has changed"
-expect "no further request" '^2$' "$(kubectl get podcertificaterequests -o name | grep -c .)"
+expect "no further request" '^1$' "$(requests server | jq '.items | length')"
 
 step "an overdue renewal keeps the files"
 echo +26m >"$work/clock"
