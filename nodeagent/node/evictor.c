@@ -57,7 +57,7 @@ struct evictor {
     struct proc_run run;
     enum evictor_state state;
     bool pressed[EVICTION_RESOURCES];
-    bool images_gone; /* unused images were already removed since the pressure began or its last victim went */
+    bool images_gone; /* unused images were removed since this threshold became due, or its last victim went */
     uint64_t images_gone_ms;
     uint64_t evicted_ms;  /* the time of the last eviction */
     uint64_t deferred_ms; /* since when an eviction for files has waited for other pods; 0: none waits */
@@ -315,17 +315,20 @@ static void add_pod_limit(struct evictor *e, const struct pod_worker *w)
     all->used = agent_runtime_layers(e->a, p->uid, NULL);
 }
 
-/* Whether `r` is on the file system of the threshold. Device numbers would not show that for Btrfs subvolumes. */
-static bool shares_shortage(const struct evictor *e, const struct eviction_threshold *t, enum eviction_resource r)
+/* Whether `r` is on the file system of the due threshold. Device numbers would not show that for Btrfs subvolumes. */
+static bool shares_shortage(const struct evictor *e, enum eviction_resource r)
 {
     const struct eviction_reading *one = &e->readings[r];
-    return one->capacity == e->readings[t->resource].capacity && one->available < eviction_amount(t, one->capacity);
+    return one->capacity == e->readings[e->due->resource].capacity &&
+           one->available < eviction_amount(e->due, one->capacity);
 }
 
-static bool images_share_shortage(const struct evictor *e, const struct eviction_threshold *t)
+/* The capacities are not compared, because the datasets of one ZFS pool have different ones. */
+static bool images_may_help(const struct evictor *e, const struct eviction_threshold *t)
 {
     const bool inodes = eviction_kind(t->resource) == EVICTION_INODES;
-    return shares_shortage(e, t, inodes ? EVICTION_IMAGE_INODES : EVICTION_IMAGE_DISK);
+    const struct eviction_reading *images = &e->readings[inodes ? EVICTION_IMAGE_INODES : EVICTION_IMAGE_DISK];
+    return images->available < eviction_amount(t, e->readings[t->resource].capacity);
 }
 
 /* The ranking counts all that an eviction frees on the short file system. A container often crashes when it has
@@ -335,11 +338,11 @@ static void add_ranking(struct evictor *e, const struct pod *p)
     const bool inodes = eviction_kind(e->due->resource) == EVICTION_INODES;
     struct portion *all = add(e, p, NULL, 0, NULL);
 
-    if (e->a->cri == NULL || shares_shortage(e, e->due, inodes ? EVICTION_INODES : EVICTION_DISK)) {
+    if (e->a->cri == NULL || shares_shortage(e, inodes ? EVICTION_INODES : EVICTION_DISK)) {
         add_directory(all, mem_printf("%s/run/%s", e->a->root, p->uid));
         add_files_outside(e, all, p);
     }
-    if (images_share_shortage(e, e->due))
+    if (shares_shortage(e, inodes ? EVICTION_IMAGE_INODES : EVICTION_IMAGE_DISK))
         all->used = agent_runtime_layers(e->a, p->uid, NULL);
 }
 
@@ -522,7 +525,7 @@ static void free_files(struct evictor *e, const struct eviction_threshold *due)
         loop_timer_start(&e->a->env->loop, &e->timer, LAYERS_WAIT_MS);
         return;
     }
-    if (eviction_kind(due->resource) != EVICTION_DISK || !shares_shortage(e, due, EVICTION_DISK)) {
+    if (eviction_kind(due->resource) != EVICTION_DISK || !shares_shortage(e, EVICTION_DISK)) {
         count_files(e, due);
         return;
     }
@@ -595,12 +598,12 @@ static void look(struct timer *timer)
 
     read_all(e);
     const struct eviction_threshold *due = eviction_check(&e->rules, e->readings, now_ms);
+    e->images_gone &= due == e->announced;
     announce(e, due, now_ms);
 
     const bool files = due != NULL && eviction_kind(due->resource) != EVICTION_MEMORY && due->resource != EVICTION_PIDS;
-    e->images_gone &= files;
     if (files && !e->images_gone) {
-        if (images_share_shortage(e, due))
+        if (images_may_help(e, due))
             agent_runtime_collect_images(e->a);
         e->images_gone = !is_being_freed(e, e->evicted_ms, FILES_FREED_MS); /* a victim still has its images */
         e->images_gone_ms = now_ms;

@@ -104,8 +104,10 @@ static int type_judge(const struct pod_volume *real, struct slice type, struct e
         if (!slice_has_prefix(slice_str(real->path_type), slice_str(texts[i][0])) || slice_is(type, texts[i][0]))
             continue;
         if (type.size == 0)
-            return err_set(reterr, ERR_INVALID, "hostPath type check failed: %s is not a %s, it does not exist",
-                           real->path, texts[i][1]);
+            return err_set(reterr, ERR_INVALID,
+                           "hostPath type check failed, %s is not a %s, unable to determine its type: "
+                           "path \"%s\" does not exist",
+                           real->path, texts[i][1], real->path);
         return err_set(reterr, ERR_INVALID, "hostPath type check failed: %s is not a %s, it's a %.*s", real->path,
                        texts[i][1], SLICE_ARGS(type));
     }

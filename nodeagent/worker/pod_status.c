@@ -361,7 +361,7 @@ static bool withholds_outcome(const struct builder *b)
 static void put_sandbox_condition(struct builder *b, struct json *conditions)
 {
     const bool is_ready = b->observed->sandbox == POD_SANDBOX_READY;
-    bool had_sandbox = b->observed->sandbox == POD_SANDBOX_ENDED || b->observed->address[0] != '\0';
+    bool had_sandbox = b->observed->address[0] != '\0'; /* a failed start also gives POD_SANDBOX_ENDED */
     for (size_t i = 0; i < b->pod->container_count; i++)
         had_sandbox |= b->observed->containers[i].attempts > 0;
 
@@ -422,7 +422,7 @@ static void put_amounts(struct builder *b, struct json *to, const char *key, con
         const struct quantity *has = amounts_get(&all, one->name);
         const bool is_resizable = slice_is(one->name, "cpu") || slice_is(one->name, "memory");
         int64_t (*const rounded)(struct quantity) = slice_is(one->name, "cpu") ? quantity_milli : quantity_value; /* as in `granted` */
-        if (!is_resizable || (has != NULL && rounded(*has) == rounded(one->is)))
+        if (!is_resizable || (has == NULL ? 0 : rounded(*has)) == rounded(one->is))
             amounts_set(&all, one->name, one->is);
     }
     if (all.count > 0)
