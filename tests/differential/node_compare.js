@@ -22,7 +22,7 @@ const read = name => fs.readFileSync(`${__dirname}/${name}`, 'utf8');
 const common = images.sha256(JSON.stringify([SETTING, read('node_probe.c'), images.layers, table.sharedObjects]));
 const seedOf = side => (side === 'restarted' ? SEED : undefined);
 const stamp = (side, row) =>
-  images.sha256(JSON.stringify([common, side === 'kubelet' ? '' : process.env.AGENT_DIGEST, seedOf(side), row, table.manifest(row)]));
+  images.sha256(JSON.stringify([common, process.env[side === 'kubelet' ? 'KUBELET_VERSION' : 'AGENT_DIGEST'], seedOf(side), row, table.manifest(row)]));
 const file = (side, row) => `${RESULTS}/${side}/${row.name}.json`;
 const result = (side, row) => (fs.existsSync(file(side, row)) ? JSON.parse(fs.readFileSync(file(side, row))) : {});
 const timedOut = facts => Object.keys(facts).some(key => key.startsWith('timeout '));
@@ -32,7 +32,13 @@ const missing = side => rowsOf(side).filter(row => result(side, row).stamp !== s
 
 // What has no defined order, or names a thing of one runtime. Key pattern, and the comparable form of the value.
 const sorted = (text, separator) => text.split(separator).sort().join(separator);
+const bytesOf = text =>
+  Number.parseInt(text.slice(1), 10) * { '': 1, k: 1e3, M: 1e6, G: 1e9, Ki: 2 ** 10, Mi: 2 ** 20, Gi: 2 ** 30 }[text.match(/[a-zA-Z]*(?="$)/)[0]];
 const canonical = [
+  // A kubelet takes a pod's own `resources` from its spec at first, and from its cgroup after the next sync.
+  [/^(second\.)?\w+\.resources\.limits\.memory$/, value => (bytesOf(value) > 2 ** 62 ? 'unlimited' : `${Math.floor(bytesOf(value) / 4096)} pages`)],
+  [/^(second\.)?\w+\.resources\.requests\./, value => (value === '"0"' ? undefined : value)],
+  [/^(second\.)?\w+\.resources\.\w+\.ephemeral-storage$/, () => undefined],
   [
     / self cgroup$/,
     value =>
@@ -88,8 +94,11 @@ function differences(side, row) {
     ours = result(side, row).facts;
   // If the pod ran on one side only, only a timeout adds to that.
   const matters = key => real['status.phase'] === ours['status.phase'] || key === 'status.phase' || key.startsWith('timeout ');
+  // For a pod that has just finished, a kubelet reads a cgroup that it may have removed already.
+  const isOfGoneCgroup = key =>
+    /^(second\.)?\w+\.resources\./.test(key) && ['"Succeeded"', '"Failed"'].includes(real[key.replace(/\.resources\..*/, '.phase')]);
   return [...new Set([...Object.keys(real), ...Object.keys(ours)])]
-    .filter(matters)
+    .filter(key => matters(key) && !isOfGoneCgroup(key))
     .map(key => [key, comparable(key, real[key]), comparable(key, ours[key])])
     .filter(([key, a, b]) => !(side === 'restarted' ? agreeAfterRestart(row, key, a, b) : agree(key, a, b)))
     .map(([field, a, b]) => ({ where: `${side} ${row.name}`, field, real: a, here: b }));

@@ -66,10 +66,10 @@ function recordStatus(run, pod) {
   }
 }
 
-// Kubernetes 1.36 has reworded the first three, and an error has the runtime's words.
+// An error has the runtime's words, and a kubelet combines Events once ten of those have differed.
 async function recordEvents(run) {
   for (const { type, reason, message, involvedObject } of await events(run)) {
-    const text = ['Pulled', 'Created', 'Started'].includes(reason) ? '' : message.replace(/(?<= state): .*/s, '');
+    const text = message.replace(/^\(combined from similar events\): |(?<= state): .*/gs, '');
     const key = `Event ${type} ${reason} ${involvedObject.fieldPath ?? 'pod'}`;
     run.facts[key] = [...new Set([...(run.facts[key]?.split(' | ') ?? []), text])].sort().join(' | ');
   }

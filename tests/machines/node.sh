@@ -50,15 +50,16 @@ mkdir -p "$work/files/kube"
 case ${1:-} in
 pods | pressure)
     # The machine has its own /root, where the kubelet usually is.
-    cp "${KUBELET:-$(tools/deps_kube.sh folder)/kubelet-1.34.3}" "$work/files/kube/kubelet-1.34.3" || {
-        echo "the kubelet is missing: tools/deps.sh long installs it"
+    [ "$1" != pods ] || : "${KUBELET:=$(tests/support/kube_apiserver.sh 1.37.3)/kubelet}"
+    cp "${KUBELET:-$(tools/deps_kube.sh folder)/kubelet-1.34.3}" "$work/files/kube/kubelet" || {
+        echo "the kubelet is missing: see tools/deps.sh long, and tests/support/kube_apiserver.sh"
         exit 1
     }
     mkdir -p "${RESULTS:=$work/results}" && SHARE=$(realpath "$RESULTS") || exit 1
     export SHARE MEMORY=4G VIRTUAL_TIME=1 AT_MOST=${AT_MOST:-10000}
     tests/differential/node --prepare || exit
     variables+=("PATH=$PATH" KEELSON_CACHE=/tmp "RESULTS=$SHARE" "SIDES=${SIDES:-}" "SHARD=${SHARD:-1/1}")
-    variables+=("E2E_AGENT=${E2E_AGENT:-}")
+    variables+=("E2E_AGENT=${E2E_AGENT:-}" KUBELET=/tmp/kube/kubelet)
     ;;
 "")
     make -j2 --no-print-directory "$unit" && tools/images.sh build/test-images >/dev/null || exit 1
