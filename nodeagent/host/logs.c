@@ -27,7 +27,7 @@ void logs_frame(struct logs_framer *f, struct slice bytes, int64_t wall_ns, stru
         size_t take = MIN(MIN(at, room), bytes.size);
         buf_append(&f->line, bytes.data, take);
         bytes = slice_from(bytes, take + (whole ? 1 : 0));
-        if (!whole && f->line.size < LOGS_LINE_MAX)
+        if (!whole && bytes.size == 0) /* also with a full line, whose newline may come in the next read */
             return;
         if (whole && slice_has_suffix(buf_slice(&f->line), SLICE("\r"))) /* as containerd: a terminal ends lines with both */
             f->line.size--;

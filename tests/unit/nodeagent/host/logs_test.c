@@ -60,6 +60,11 @@ static void long_lines_come_whole(void **state)
     struct logs_options o = {.tail_lines = -1, .limit_bytes = -1};
     logs_render(&rest, &o, &shown);
     assert_int_equal(shown.size, LOGS_LINE_MAX * 2 + 11);
+
+    buf_reset(&out);
+    logs_frame(&f, slice_of(line, LOGS_LINE_MAX), 1, &out);
+    logs_frame(&f, SLICE("\n"), 1, &out);
+    assert_int_equal(logs_tail_offset(buf_slice(&out), 1), 0); /* one entry, however the reads have split it */
     assert_int_equal(rest.size, 0);
     mem_free(line);
     buf_release(&out);
