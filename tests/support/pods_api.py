@@ -6,6 +6,7 @@ pods_api.py DIRECTORY GetPod UID
 The field numbers are those of Kubernetes' .proto files. The status of the call is the last line.
 """
 
+import re
 import subprocess
 import sys
 
@@ -60,7 +61,7 @@ def main(directory, method, uid=""):
                 print(f"{EVENTS[first(message, 1)]} {describe(first(message, 2))}".strip(), flush=True)
             else:
                 print(*sorted(describe(pod) for pod in fields(message, 1)), sep="\n")
-        print(*sorted(line for line in curl.stderr.read().decode().splitlines() if line.startswith("grpc-")))
+        print(*sorted(line for line in curl.stderr.read().decode().splitlines() if re.match(r"grpc-\S+ \S", line)))
 
 
 main(*sys.argv[1:])
