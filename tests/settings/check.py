@@ -19,6 +19,7 @@ SINCE_1_35 = {
     "--concurrent-device-taint-eviction-syncs",
     "--concurrent-disruption-syncs",
     "--concurrent-resourceclaim-syncs",
+    "--controller-shutdown-timeout",
     "--min-compatibility-version",
     "--tls-curve-preferences",
 }

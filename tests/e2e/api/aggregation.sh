@@ -19,9 +19,10 @@ trusted client-ca-file >"$work/front.crt"
 expect "whose word counts" 'BEGIN CERTIFICATE' "$(cat "$work/front.crt")"
 expect "in which header" '^\["X-Remote-User"\]$' "$(trusted username-headers)"
 cat >"$work/notes.py" <<'PYTHON'
-import json, sys
+import http.client, json, sys
 from https_server import Handler, serve
 
+http.client._MAXHEADERS = 2000
 GROUP, VERSION = "aggregation.example.com", "v1"
 ROOT = "/apis/%s/%s" % (GROUP, VERSION)
 META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
@@ -30,7 +31,7 @@ notes = {}
 class Notes(Handler):
     protocol_version = "HTTP/1.1"
 
-    def answer(self, code, kind, **members):
+    def answer(self, code, kind, /, **members):
         version = "v1" if kind in ("Status", "APIResourceList") else GROUP + "/" + VERSION
         self.answer_json(code, {"kind": kind, "apiVersion": version, **members})
 
@@ -152,6 +153,9 @@ expect "who made it" 'user: kubernetes-admin$' "$(kubectl get nt one -o yaml 2>&
 expect "of which groups" 'groups: system:masters,system:authenticated$' "$(kubectl get notes one -o yaml 2>&1)"
 expect "without credentials" 'credentials: none$' "$(kubectl get notes one -o yaml 2>&1)"
 expect "another user" 'user: jane$' "$(note two --as=jane --as-group=system:masters -o yaml)"
+expect "a user with many groups" "^system:masters,$(seq -s, -f 'g%g' 1000),system:authenticated$" \
+    "$(note many --as=jane --as-group={system:masters,g{1..1000}} -o 'jsonpath={.metadata.annotations.groups}')"
+kubectl delete note many >/dev/null || fail "delete that user's note"
 expect "one who may not" 'notes.aggregation.example.com is forbidden: User "joe" cannot list' "$(kubectl get notes --as=joe 2>&1)"
 explained() { kubectl explain notes 2>&1 | grep -q 'A note that somebody left'; }
 until_true 5 "its schema" explained
