@@ -724,7 +724,7 @@ static int webhook(void *arg, const struct http_call *c, struct buf *out)
     return 200;
 }
 
-static void webhooks_admit_token_requests_and_reviews(void **state)
+static void webhooks_admit_token_requests_but_not_reviews(void **state)
 {
 #define HOOK(path, resources)                                                                                          \
     "{'metadata':{'name':'w'},'webhooks':[{'name':'w.example.com','admissionReviewVersions':['v1'],"                   \
@@ -738,7 +738,7 @@ static void webhooks_admit_token_requests_and_reviews(void **state)
            CREATE(ADMISSION "/validatingwebhookconfigurations",
                   HOOK("/deny", "'serviceaccounts/token','selfsubjectreviews'")),
            {TOKEN_OF("a"), "{'spec':{}}", 403, "no TokenRequest"},
-           {"POST /apis/authentication.k8s.io/v1/selfsubjectreviews", "{}", 403, "no SelfSubjectReview"});
+           {"POST /apis/authentication.k8s.io/v1/selfsubjectreviews", "{}", 201, "userInfo"});
     f->d.env.http = (struct http_client){0}; /* `http` ends here */
 }
 
@@ -1006,7 +1006,7 @@ int main(void)
         CASE(a_node_changes_no_protected_label_through_a_status),
         CASE(a_finalizer_does_not_keep_a_token_valid),
         CASE(policies_admit_token_requests),
-        CASE(webhooks_admit_token_requests_and_reviews),
+        CASE(webhooks_admit_token_requests_but_not_reviews),
         CASE(history_begins_with_the_namespace),
         CASE(a_deleted_secret_is_gone_after_five_minutes),
         CASE(past_versions_need_the_verb_list),
