@@ -340,7 +340,9 @@ static const char *type_word(const struct json *schema)
     return type.size == 0 ? "" : type.data;
 }
 
-static void fail_rule(struct check *c, const struct json *schema, const struct json *rule, struct slice text)
+/* `v` is the value that has failed the rule; NULL: the rule itself has failed, and the schema's type is shown. */
+static void fail_rule(struct check *c, const struct json *schema, const struct json *rule, const struct json *v,
+                      struct slice text)
 {
     static const struct {
         const char *reason;
@@ -350,14 +352,18 @@ static void fail_rule(struct check *c, const struct json *schema, const struct j
                    {"FieldValueDuplicate", CHECK_DUPLICATE}};
     enum check_kind kind = CHECK_INVALID;
     SCOPED(buf_release) struct buf path = {0};
-    char shown[32];
+    SCOPED(buf_release) struct buf shown = {0};
     for (size_t i = 0; i < ARRAY_LEN(reasons); i++)
         if (slice_is(json_string_at(rule, "reason"), reasons[i].reason))
             kind = reasons[i].kind;
-    (void)snprintf(shown, sizeof shown, "\"%s\"", type_word(schema)); /* one of a few words */
-    bool shows = kind == CHECK_INVALID || kind == CHECK_DUPLICATE;
+    if (v == NULL)
+        buf_printf(&shown, "\"%s\"", type_word(schema));
+    else if (json_type(v) != JSON_OBJECT && json_type(v) != JSON_ARRAY)
+        json_print(v, &shown);
+    const bool shows = shown.size > 0 && (kind == CHECK_INVALID || kind == CHECK_DUPLICATE);
     const bool found = custom_field_at(schema, json_string_at(rule, "fieldPath"), &path, NULL) != NULL;
-    check_fail_shown(c, found && path.size > 0 ? path.data : "", kind, shows ? shown : NULL, "%.*s", SLICE_ARGS(text));
+    check_fail_shown(c, found && path.size > 0 ? path.data : "", kind, shows ? shown.data : NULL, "%.*s",
+                     SLICE_ARGS(text));
 }
 
 static void default_message(const struct json *rule, struct buf *out)
@@ -381,7 +387,7 @@ static void message_of(struct cel_run *run, const struct rule *rule, const struc
 }
 
 static void check_result(struct cel_run *run, const struct rule *rule, const struct cel_value *variables,
-                         const struct json *schema, struct cel_value result, struct check *c)
+                         const struct json *schema, const struct json *v, struct cel_value result, struct check *c)
 {
     struct buf text = {0};
     if (result.kind == CEL_BOOL && result.boolean)
@@ -402,7 +408,7 @@ static void check_result(struct cel_run *run, const struct rule *rule, const str
         buf_append_slice(&text,
                          message.size > 0 && !overload && !run->ended ? message : json_string_at(rule->json, "rule"));
     }
-    fail_rule(c, schema, rule->json, buf_slice(&text));
+    fail_rule(c, schema, rule->json, result.kind == CEL_BOOL ? v : NULL, buf_slice(&text));
     buf_release(&text);
 }
 
@@ -448,7 +454,7 @@ void custom_rules_validate(struct custom_compiled *compiled, const struct json *
             continue;
         variables[1] = !rule->optional_old ? was : old == NULL ? cel_optional_none() : cel_optional_of(&run, was);
         run.work_max = work_max - MIN(work_max, budget->work);
-        check_result(&run, rule, variables, schema, cel_eval(&run, rule->program, variables), c);
+        check_result(&run, rule, variables, schema, v, cel_eval(&run, rule->program, variables), c);
         budget->left -= MIN(budget->left, run.cost);
         budget->work += run.work;
         if (budget->left == 0)

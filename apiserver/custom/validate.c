@@ -68,6 +68,25 @@ static void fail_type(struct check *c, const char *wanted, const char *got)
     check_fail_shown(c, "", CHECK_TYPE, shown, "%s in body must be of type %s: \"%s\"", place(c), wanted, got);
 }
 
+/* These errors have the path only in their message. */
+static void fail_without_path(struct check *c, const char *message)
+{
+    struct buf path = c->path;
+    c->path = (struct buf){0};
+    check_fail_text_at(c, "<nil>", CHECK_INVALID, SLICE(""), "%s", message);
+    buf_release(&c->path);
+    c->path = path;
+}
+
+static void fail_fraction(struct check *c, struct slice format)
+{
+    SCOPED_TEXT char *message =
+        format.size == 0
+            ? mem_printf("Checked value must be of type integer (default format) in %s", place(c))
+            : mem_printf("Checked value must be of type integer with format %.*s in %s", SLICE_ARGS(format), place(c));
+    fail_without_path(c, message);
+}
+
 /* Returns false if the value cannot be validated further. */
 static bool validate_type(struct check *c, const struct json *schema, const struct json *v)
 {
@@ -84,6 +103,8 @@ static bool validate_type(struct check *c, const struct json *schema, const stru
     bool fits = type.size == 0 || slice_is(type, got) || (slice_is(type, "number") && strcmp(got, "integer") == 0);
     if (!fits)
         fail_type(c, type.data, got);
+    if (!fits && strcmp(got, "number") == 0 && slice_is(type, "integer"))
+        fail_fraction(c, json_string_at(schema, "format"));
     return fits;
 }
 
@@ -123,16 +144,6 @@ static void validate_enum(const struct validator *j, const struct json *allowed,
     }
     check_fail(j->c, CHECK_NOT_SUPPORTED, v, "supported values: %.*s", SLICE_ARGS(buf_slice(&list)));
     buf_release(&list);
-}
-
-/* These errors have the path only in their message. */
-static void fail_without_path(struct check *c, const char *message)
-{
-    struct buf path = c->path;
-    c->path = (struct buf){0};
-    check_fail_text_at(c, "<nil>", CHECK_INVALID, SLICE(""), "%s", message);
-    buf_release(&c->path);
-    c->path = path;
 }
 
 /* One such value would keep a typed client from decoding a whole list. */

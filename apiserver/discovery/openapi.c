@@ -101,14 +101,11 @@ static const struct raw_type {
     {NULL, "io.k8s.apimachinery.pkg.runtime.RawExtension", "An object of any type.", true},
 };
 
-static void set_zero_default(struct openapi *o, const struct field *f, struct json *schema);
-
 static struct json *raw_schema(struct openapi *o, const struct field *f)
 {
-    if (strcmp(f->name, "extra") == 0) { /* a user's attributes */
-        struct json *list = plain(o, "array", NULL), *element = plain(o, "string", NULL);
-        set_zero_default(o, &(struct field){.type = FIELD_STRING}, element);
-        json_set(o->d, list, "items", element);
+    if (strcmp(f->name, "extra") == 0 || strcmp(f->name, "attestations") == 0) { /* lists of strings */
+        struct json *list = plain(o, "array", NULL);
+        json_set(o->d, list, "items", plain(o, "string", NULL));
         return list;
     }
 
@@ -146,7 +143,7 @@ static struct json *base_schema(struct openapi *o, const struct field *f)
     return plain(o, words[f->type].type, words[f->type].format);
 }
 
-/* OpenAPI 3 shows what Go has in a field or an element that cannot be nil. */
+/* OpenAPI 3 shows what Go has in a field that cannot be nil. */
 static void set_zero_default(struct openapi *o, const struct field *f, struct json *schema)
 {
     if (!o->v3)
@@ -163,7 +160,8 @@ static void set_zero_default(struct openapi *o, const struct field *f, struct js
 
 static bool is_always_written(const struct field *f)
 {
-    const bool required = f->type != FIELD_OBJECT && schema_requires(f); /* an object may be a pointer */
+    const bool required = f->type != FIELD_OBJECT && /* an object may be a pointer */
+                          (schema_requires(f) || (f->flags & FIELD_ZERO));
     return f->shape == FIELD_ONE && !(f->flags & FIELD_POINTER) && (required || (f->flags & FIELD_ALWAYS));
 }
 
@@ -231,7 +229,6 @@ static struct json *field_schema(struct openapi *o, const struct field *f)
     } else {
         schema = plain(o, f->shape == FIELD_LIST ? "array" : "object", NULL);
         struct json *element = wrap(o, base_schema(o, f));
-        set_zero_default(o, f, element);
         set_one_of(o, f, element);
         json_set(o->d, schema, f->shape == FIELD_LIST ? "items" : "additionalProperties", element);
     }
@@ -364,6 +361,11 @@ struct json *openapi_reference(struct openapi *o, const struct published *p)
 
 static struct json *list_metadata(struct openapi *o)
 {
+    static const struct field shard_fields[] = {
+        {.name = "selector", .type = FIELD_STRING, .flags = FIELD_ZERO, .doc = "The request's shardSelector."},
+        {0},
+    };
+    static const struct type shard = {.doc = "A part of a list. The feature is disabled.", .fields = shard_fields};
     static const struct field fields[] = {
         {.name = "continue", .type = FIELD_STRING, .doc = "Token that fetches the next page."},
         {.name = "remainingItemCount", .type = FIELD_INT64, .doc = "Number of objects after this page."},
@@ -372,8 +374,12 @@ static struct json *list_metadata(struct openapi *o)
         {0},
     };
     static const struct type type = {.doc = "Metadata of a list.", .fields = fields};
-    if (!is_defined(o, META "ListMeta"))
-        define(o, META "ListMeta", table_schema(o, &(struct published){.type = &type}), false);
+    if (!is_defined(o, META "ListMeta")) {
+        struct json *meta = table_schema(o, &(struct published){.type = &type});
+        json_set(o->d, json_get(meta, "properties"), "shardInfo", openapi_reference_named(o, META "ShardInfo"));
+        define(o, META "ShardInfo", table_schema(o, &(struct published){.type = &shard}), false);
+        define(o, META "ListMeta", meta, false);
+    }
 
     struct json *schema = wrap(o, openapi_reference_named(o, META "ListMeta"));
     set_zero_default(o, &(struct field){.type = FIELD_OBJECT}, schema);
@@ -458,7 +464,6 @@ static void define_status(struct openapi *o)
     (void)define_plain(o, META "StatusCause", "One cause of a failure.", cause);
 
     struct json *element = wrap(o, openapi_reference_named(o, META "StatusCause"));
-    set_zero_default(o, &(struct field){.type = FIELD_OBJECT}, element);
     struct json *properties = define_plain(o, META "StatusDetails", "The object and causes of a result.", details);
     json_set(o->d, json_get(properties, "causes"), "items", element);
 

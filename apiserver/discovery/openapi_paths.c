@@ -31,6 +31,7 @@ static const struct parameter {
     {"resourceVersion", "string", "The resourceVersion that the response must satisfy.", LISTS},
     {"resourceVersionMatch", "string", "How resourceVersion is matched: Exact or NotOlderThan.", LISTS},
     {"sendInitialEvents", "boolean", "For a watch: begin with the existing objects, followed by a bookmark.", LISTS},
+    {"shardSelector", "string", "Ignored, because the feature is disabled.", LISTS},
     {"timeoutSeconds", "integer", "Timeout of a list or watch, in seconds.", LISTS},
     {"watch", "boolean", "Send changes as they happen instead of a list.", WATCHES},
 };

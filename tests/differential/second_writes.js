@@ -8,9 +8,9 @@ const { variants } = require('./variants');
 // An API server itself writes the status or the finalizers of these kinds, at any time.
 const selfWritten = ['CustomResourceDefinition', 'APIService', 'FlowSchema', 'ValidatingAdmissionPolicy', 'ServiceCIDR'];
 const identity = /^\.metadata(\.(name|namespace|uid|finalizers|deletionGracePeriodSeconds)\b.*)?$/;
-// kube-apiserver 1.34 drops or does not validate these fields, and the junctors of a CRD repeat its schema. The cases of a creation compare them.
+// kube-apiserver drops or does not validate these fields, and the junctors of a CRD repeat its schema. The cases of a creation compare them.
 const uncompared =
-  /stopSignal|jobTemplate\.metadata|Request\.spec\.extra|^StatefulSet.*maxUnavailable|configSource|dataSourceRef\.namespace|^Lease\.spec\.(preferredHolder|strategy)|\.(not|(all|any|one)Of)\b/;
+  /stopSignal|jobTemplate\.metadata|Request\.spec\.extra|evictionResponders|schedulingGroup|Job\..*spec\.scheduling\.|podPreemptionPolicy|partitionTypeAttribute|skipNodeOperations|configSource|dataSourceRef\.namespace|^Lease\.spec\.(preferredHolder|strategy)|\.(not|(all|any|one)Of)\b/;
 
 /** Values that are valid for most fields of a type. @type {import('./variants').Candidates} */
 function plausible(schema, value) {

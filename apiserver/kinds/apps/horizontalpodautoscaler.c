@@ -215,8 +215,10 @@ static void check_spec(struct check *c, const struct json *v)
 {
     const struct json *least = json_get(v, "minReplicas"), *most = json_get(v, "maxReplicas");
     check_member(c, v, "minReplicas", check_not_negative);
-    if (json_int_or(most, 0) < 1)
-        fail_number(c, "maxReplicas", most, "must be greater than 0");
+    if (json_int_or(most, 0) == 0)
+        check_fail_at(c, "maxReplicas", CHECK_REQUIRED, NULL, "%s", "");
+    else if (json_int_or(most, 0) < 1)
+        fail_number(c, "maxReplicas", most, "must be greater than or equal to 1");
     if (least != NULL && json_int_or(most, 0) < json_int_or(least, 0))
         fail_number(c, "maxReplicas", most, "must be greater than or equal to `minReplicas`");
     if (json_int_or(least, 1) == 0 && json_find(json_get(v, "metrics"), "type", SLICE("Object")) == NULL &&

@@ -10,6 +10,8 @@
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
+#include <stdlib.h>
+
 static const struct type type_rolling_update_stateful_set_strategy;
 
 static const char *const retentions[] = {"Retain", "Delete", NULL};
@@ -50,9 +52,10 @@ static void check_strategy(struct check *c, const struct json *v)
     } else if (!slice_is(json_string(type), "RollingUpdate")) {
         check_fail(c, CHECK_INVALID, v, "must be 'RollingUpdate' or 'OnDelete'");
     }
-    check_part(c, "rollingUpdate.maxUnavailable", json_get(rolling, "maxUnavailable"));
-    if (is_int_or_percent_zero(json_get(rolling, "maxUnavailable")))
-        check_fail_int_or_string(c, "rollingUpdate.maxUnavailable", json_get(rolling, "maxUnavailable"), "cannot be 0");
+    const struct json *most = json_get(rolling, "maxUnavailable");
+    check_part(c, "rollingUpdate.maxUnavailable", most);
+    if (is_int_or_percent_zero(most) || (json_type(most) == JSON_STRING && strtol(json_string(most).data, NULL, 10) == 0))
+        check_fail_int_or_string(c, "rollingUpdate.maxUnavailable", most, "cannot be 0");
 }
 
 static void check_service_name(struct check *c, const struct json *v)
@@ -146,7 +149,11 @@ static const struct field fields_rolling_update_stateful_set_strategy[] = {
      .fallback = "0",
      .check = check_not_negative,
      .doc = "Pods with a lower ordinal keep the old template."},
-    {.name = "maxUnavailable", .type = FIELD_INT_OR_STRING, .proto = 2, .doc = "Maximum unavailable pods during an update."},
+    {.name = "maxUnavailable",
+     .type = FIELD_INT_OR_STRING,
+     .proto = 2,
+     .flags = FIELD_POINTER,
+     .doc = "Maximum unavailable pods during an update."},
     {.name = NULL},
 };
 static const struct type type_rolling_update_stateful_set_strategy = {.name = "RollingUpdateStatefulSetStrategy",
@@ -158,7 +165,7 @@ static const struct field fields_stateful_set_update_strategy[] = {
     {.name = "type",
      .type = FIELD_STRING,
      .proto = 1,
-     .published = WORDS("OnDelete", "RollingUpdate"),
+     .published = WORDS("OnDelete", "Recreate", "RollingUpdate"),
      .doc = "RollingUpdate or OnDelete."},
     {.name = "rollingUpdate",
      .type = FIELD_OBJECT,

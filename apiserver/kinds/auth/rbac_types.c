@@ -14,7 +14,6 @@ static const struct field fields_policy_rule[] = {
      .shape = FIELD_LIST,
      .proto = 1,
      .flags = FIELD_REQUIRED,
-     .required = "verbs must contain at least one value",
      .doc = "Allowed verbs; '*' for all."},
     {.name = "apiGroups",
      .type = FIELD_STRING,

@@ -64,7 +64,7 @@ static const struct field fields_limit_response[] = {
     {.name = "type",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_REQUIRED | FIELD_JUDGED,
+     .flags = FIELD_REQUIRED,
      .one_of = response_types,
      .doc = "Queue or Reject."},
     {.name = "queuing",
@@ -120,7 +120,7 @@ static const struct field fields_priority_level_configuration_spec[] = {
     {.name = "type",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_REQUIRED | FIELD_JUDGED,
+     .flags = FIELD_REQUIRED,
      .one_of = level_types,
      .doc = "Exempt requests never wait. Limited requests share the level's seats."},
     {.name = "limited",
@@ -229,10 +229,10 @@ static void check_limit_response(struct check *c, const struct json *v)
 {
     struct slice type = json_string_at(v, "type");
     bool queuing = json_get(v, "queuing") != NULL;
-    if (slice_is(type, "Reject") && queuing)
-        check_forbid(c, "queuing", "must be nil if limited.limitResponse.type is not Limited");
+    if (!slice_is(type, "Queue") && queuing)
+        check_forbid(c, "queuing", "");
     if (slice_is(type, "Queue") && !queuing)
-        check_fail_at(c, "queuing", CHECK_REQUIRED, NULL, "must not be empty if limited.limitResponse.type is Limited");
+        check_fail_at(c, "queuing", CHECK_REQUIRED, NULL, "%s", "");
 }
 
 static void check_level(struct check *c, const struct json *v)
@@ -241,12 +241,12 @@ static void check_level(struct check *c, const struct json *v)
     bool exempt = slice_is(json_string(type), "Exempt"), limited = slice_is(json_string(type), "Limited");
     if ((exempt || limited) && exempt != slice_is(json_string_at(v, "metadata.name"), "exempt"))
         check_fail_at(c, "spec.type", CHECK_INVALID, type, "type must be 'Exempt' if and only if name is 'exempt'");
-    if (exempt && json_at(v, "spec.limited") != NULL)
-        check_forbid(c, "spec.limited", "must be nil if the type is not Limited");
+    if (!limited && json_at(v, "spec.limited") != NULL)
+        check_forbid(c, "spec.limited", "");
     if (limited && json_at(v, "spec.limited") == NULL)
-        check_fail_at(c, "spec.limited", CHECK_REQUIRED, NULL, "must not be empty when type is Limited");
-    if (limited && json_at(v, "spec.exempt") != NULL)
-        check_forbid(c, "spec.exempt", "must be nil if the type is Limited");
+        check_fail_at(c, "spec.limited", CHECK_REQUIRED, NULL, "%s", "");
+    if (!exempt && json_at(v, "spec.exempt") != NULL)
+        check_forbid(c, "spec.exempt", "");
     static const char reserved[] = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares";
     if (json_get(json_at(v, "metadata.annotations"), reserved) != NULL)
         check_fail_at(c, "metadata.annotations", CHECK_FORBIDDEN, NULL, "annotation '%s' is forbidden", reserved);

@@ -130,7 +130,7 @@ static void check_binding_spec(struct check *c, const struct json *v)
 {
     check_policy_name(c, v);
     if (json_size(json_get(v, "validationActions")) == 0)
-        check_fail_at(c, "validationActions", CHECK_REQUIRED, NULL, "at least one validation action is required");
+        check_fail_at(c, "validationActions", CHECK_REQUIRED, NULL, "%s", "");
 }
 
 const struct column policy_binding_columns[] = {

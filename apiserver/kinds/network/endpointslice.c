@@ -97,7 +97,6 @@ static const struct field fields_endpoint[] = {
      .shape = FIELD_LIST,
      .proto = 1,
      .flags = FIELD_REQUIRED,
-     .required = "must contain at least 1 address",
      .list = LIST_SET,
      .doc = "Its addresses; clients use the first."},
     {.name = "conditions",

@@ -99,6 +99,7 @@ static const struct field fields_device_request_allocation_result[] = {
      .proto = 11,
      .list = LIST_SET,
      .since = SINCE_DISABLED,
+     .published = WORDS("*", "NodePrepareResources", "NodeUnprepareResources"),
      .doc = "Calls that the node omits. The feature is disabled."},
     {.name = NULL},
 };

@@ -93,7 +93,7 @@ void check_device_set(struct check *c, const struct json *v, const char *list, c
         const struct slice name = json_string(key == NULL ? i.value : json_get(i.value, key));
         const size_t mark = check_enter_item(c, list, i.position - 1);
         if (!names_add(&seen, name))
-            check_fail_text_at(c, "", CHECK_DUPLICATE, name, "%s", "");
+            check_fail(c, CHECK_DUPLICATE, strcmp(list, "devices") == 0 ? json_get(i.value, key) : i.value, "%s", "");
         check_leave(c, mark);
     }
     names_release(&seen);

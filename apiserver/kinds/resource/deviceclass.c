@@ -27,10 +27,19 @@ static const struct type type_device_class_configuration = {
 static void check_extended_name(struct check *c, const struct json *v)
 {
     const struct slice name = json_string(v);
-    SCOPED_TEXT char *in_quota = mem_printf("requests.%.*s", SLICE_ARGS(name));
-    if (!text_has(name, "/") || text_has(name, "kubernetes.io/") || slice_has_prefix(name, SLICE("requests.")) ||
-        strlen(name.data) != name.size || name_check_qualified(slice_str(in_quota), NULL) != 0)
-        check_fail(c, CHECK_INVALID, v, "must be a valid extended resource name");
+    SCOPED(buf_release) struct buf in_quota = {0};
+    struct err why;
+    buf_append_str(&in_quota, "requests.");
+    buf_append_slice(&in_quota, name);
+
+    if (!text_has(name, "/"))
+        check_fail(c, CHECK_INVALID, v, "a name must be a domain-prefixed path, such as 'example.com/my-prop'");
+    else if (text_has(name, "kubernetes.io/"))
+        check_fail(c, CHECK_INVALID, v, "must not have \"kubernetes.io/\" domain");
+    if (slice_has_prefix(name, SLICE("requests.")))
+        check_fail(c, CHECK_INVALID, v, "must not have \"requests.\" prefix");
+    if (name_check_qualified(buf_slice(&in_quota), &why) != 0)
+        check_fail(c, CHECK_INVALID, v, "%s", why.message);
 }
 
 static void check_configs(struct check *c, const struct json *v)

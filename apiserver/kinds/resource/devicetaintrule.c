@@ -133,5 +133,4 @@ const struct kind kind_devicetaintrule = {
     .complete = complete,
     .check_status = check_status,
     .update_needs_version = true,
-    .delete_answers_object = true,
 };

@@ -156,6 +156,7 @@ static const struct field fields_resource_slice_spec[] = {
      .proto = 10,
      .list = LIST_SET,
      .since = SINCE_DISABLED,
+     .published = WORDS("*", "NodePrepareResources", "NodeUnprepareResources"),
      .doc = "Calls that the node omits. The feature is disabled."},
     {.name = NULL},
 };

@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/kinds/shared/disabled_types.h"
+#include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_eviction_responder[] = {
     {.name = "name",
@@ -25,6 +26,7 @@ static const struct field fields_volume_health_condition[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .flags = FIELD_ZERO | FIELD_ALWAYS,
+     .published = WORDS("DataLoss", "Degraded", "Inaccessible"),
      .doc = "Category of the problem."},
     {.name = "reason",
      .type = FIELD_STRING,
@@ -369,6 +371,7 @@ static const struct field fields_storage_health_condition[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .flags = FIELD_ZERO | FIELD_ALWAYS,
+     .published = WORDS("StorageDegraded", "StorageUnreachable"),
      .doc = "Category of the problem."},
     {.name = "reason",
      .type = FIELD_STRING,
@@ -380,11 +383,13 @@ static const struct field fields_storage_health_condition[] = {
      .type = FIELD_STRING,
      .proto = 4,
      .flags = FIELD_POINTER,
+     .published = WORDS("ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod"),
      .doc = "Access mode that is affected."},
     {.name = "volumeMode",
      .type = FIELD_STRING,
      .proto = 5,
      .flags = FIELD_POINTER,
+     .published = WORDS("Block", "Filesystem"),
      .doc = "Volume mode that is affected."},
     {.name = "lastTransitionTime",
      .type = FIELD_TIME,
@@ -424,7 +429,8 @@ static const struct field fields_csi_node_status[] = {
      .list_keys = "name",
      .patch = PATCH_MERGE,
      .merge_key = "name",
-     .doc = "Health, by driver."},
+     .since = SINCE_DISABLED,
+     .doc = "Health, by driver. The feature is disabled."},
     {.name = NULL},
 };
 const struct type type_csi_node_status = {

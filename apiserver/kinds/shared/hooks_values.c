@@ -191,7 +191,6 @@ void check_config_map(struct check *c, const struct json *v)
         check_fail_at(c, "", CHECK_TOO_LONG, NULL, "may not be more than %d bytes", CONFIG_BYTES_MAX);
 }
 
-/* The paths of Kubernetes name no index here. */
 static void check_owner(struct check *c, const struct json *owner)
 {
     static const char *const wanted[] = {"apiVersion", "kind", "name", "uid"};
@@ -200,7 +199,7 @@ static void check_owner(struct check *c, const struct json *owner)
         check_fail(c, CHECK_INVALID, owner, "/v1, Kind=Event is disallowed from being an owner");
     for (size_t i = 0; i < ARRAY_LEN(wanted); i++)
         if (json_string_at(owner, wanted[i]).size == 0)
-            check_fail_shown(c, wanted[i], CHECK_INVALID, "\"\"", "%smust not be empty", i == 0 ? "version " : "");
+            check_fail_at(c, wanted[i], CHECK_REQUIRED, NULL, "must not be empty");
 }
 
 void check_object_meta(struct check *c, const struct json *v)
@@ -208,7 +207,9 @@ void check_object_meta(struct check *c, const struct json *v)
     const struct json *owners = json_get(v, "ownerReferences"), *controller = NULL;
     const size_t mark = check_enter(c, "ownerReferences");
     for (struct json_iterator i = json_iterate(owners); json_next(&i);) {
+        const size_t item = check_enter_index(c, i.position - 1);
         check_owner(c, i.value);
+        check_leave(c, item);
         if (!json_bool_at(i.value, "controller", false))
             continue;
         if (controller != NULL)

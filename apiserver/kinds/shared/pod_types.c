@@ -225,6 +225,7 @@ static const struct field fields_http_get_action[] = {
      .proto = 6,
      .flags = FIELD_POINTER,
      .since = SINCE_DISABLED,
+     .published = WORDS("HTTP1", "HTTP2"),
      .doc = "HTTP version of the request. The feature is disabled."},
     {.name = NULL},
 };
@@ -256,6 +257,7 @@ static const struct field fields_grpc_action[] = {
      .proto = 3,
      .flags = FIELD_POINTER,
      .since = SINCE_DISABLED,
+     .published = WORDS("Plaintext", "TLS"),
      .doc = "Whether the connection uses TLS. The feature is disabled."},
     {.name = NULL},
 };
@@ -785,7 +787,7 @@ static const struct type type_sysctl = {.name = "Sysctl", .doc = "A kernel param
 static const char *const change_policies[] = {"Always", "OnRootMismatch", NULL};
 
 static const char *const group_policies[] = {"Merge", "Strict", NULL};
-static const char *const relabel_policies[] = {"Recursive", NULL};
+static const char *const relabel_policies[] = {"MountOption", "Recursive", NULL};
 static const struct field fields_pod_security_context[] = {
     {.name = "seLinuxOptions",
      .type = FIELD_OBJECT,

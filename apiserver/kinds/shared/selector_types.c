@@ -155,7 +155,8 @@ static const char *const toleration_operators[] = {"Equal", "Exists", NULL};
 
 static const struct field fields_toleration[] = {
     {.name = "key", .type = FIELD_STRING, .proto = 1, .check = check_qualified, .doc = "Key of the taint; empty with Exists matches all."},
-    {.name = "operator", .type = FIELD_STRING, .proto = 2, .one_of = toleration_operators, .doc = "Equal or Exists."},
+    {.name = "operator", .type = FIELD_STRING, .proto = 2, .one_of = toleration_operators,
+     .published = WORDS("Equal", "Exists", "Gt", "Lt"), .doc = "Equal or Exists."},
     {.name = "value", .type = FIELD_STRING, .proto = 3, .doc = "Value of the taint. Only for Equal."},
     {.name = "effect", .type = FIELD_STRING, .proto = 4, .published = taint_effects,
      .doc = "Effect of the taint; empty for all."},

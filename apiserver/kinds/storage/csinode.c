@@ -90,8 +90,8 @@ static const struct field fields_csi_node[] = {
      .type = FIELD_OBJECT,
      .object = &type_csi_node_status,
      .proto = 3,
-     .since = SINCE_DISABLED,
-     .doc = "Health of the node's storage. The feature is disabled."},
+     .flags = FIELD_ALWAYS,
+     .doc = "Health of the node's storage."},
     {.name = NULL},
 };
 static const struct type type_csi_node = {

@@ -174,13 +174,10 @@ static void check_topology_term(struct check *c, const struct json *v)
 
 static void check_update(struct check *c, const struct json *object, const struct json *old)
 {
-    static const char *const fixed[] = {"parameters", "provisioner", "reclaimPolicy"};
+    static const char *const fixed[] = {"parameters", "provisioner", "reclaimPolicy", "volumeBindingMode"};
     for (size_t i = 0; i < ARRAY_LEN(fixed); i++)
         if (!json_equal(json_get(object, fixed[i]), json_get(old, fixed[i])))
-            check_fail_at(c, fixed[i], CHECK_FORBIDDEN, NULL, "updates to %s are forbidden.", fixed[i]);
-    if (!json_equal(json_get(object, "volumeBindingMode"), json_get(old, "volumeBindingMode")))
-        check_fail_at(c, "volumeBindingMode", CHECK_INVALID, json_get(object, "volumeBindingMode"),
-                      "field is immutable");
+            check_fail_shown(c, fixed[i], CHECK_INVALID, "null", "field is immutable");
 }
 
 static const struct column columns[] = {

@@ -13,6 +13,7 @@
 #include "common/ip.h"
 #include "common/kube/ingress_annotations.h"
 #include "common/kube/names.h"
+#include "common/kube/quantity.h"
 #include "common/mem.h"
 
 static void say(struct strict *notes, bool applies, const char *text)
@@ -71,9 +72,8 @@ static void note_address(struct slice text, const char *path, struct strict *not
         note_network(text, path, notes);
     struct buf plain = {0};
     if (ip_has_leading_zeros(text, &plain))
-        strict_note(notes, mem_printf("%s: non-standard IP address \"%.*s\" will be considered invalid in a future "
-                                      "Kubernetes release: use \"%s\"",
-                                      path, SLICE_ARGS(text), plain.data));
+        strict_note(notes, mem_printf("%s: non-standard IP address \"%.*s\" is invalid: use \"%s\"", path,
+                                      SLICE_ARGS(text), plain.data));
     buf_release(&plain);
     if (!ip_read(text, &address) || ip_family(&address) != IP_V6)
         return;
@@ -254,6 +254,30 @@ static void note_account(const struct json *o, struct strict *notes)
         "isolate access to mounted secrets");
 }
 
+/* A new object is as it was sent, so a quantity may be a number. */
+static struct slice quantity_text(const struct json *v)
+{
+    return json_type(v) == JSON_NUMBER ? json_number_text(v) : json_string(v);
+}
+
+static void note_quota(const struct json *o, struct strict *notes)
+{
+    static const char *const rows[][3] = {{"requests.cpu", "cpu", "limits.cpu"},
+                                          {"requests.memory", "memory", "limits.memory"},
+                                          {"requests.ephemeral-storage", "", "limits.ephemeral-storage"}};
+    const struct json *hard = json_at(o, "spec.hard");
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const char *name = json_get(hard, rows[i][0]) != NULL ? rows[i][0] : rows[i][1];
+        const struct slice request = quantity_text(json_get(hard, name)),
+                           limit = quantity_text(json_get(hard, rows[i][2]));
+        struct quantity least, most;
+        if (quantity_parse(request, &least, NULL) == 0 && quantity_parse(limit, &most, NULL) == 0 &&
+            quantity_compare(least, most) > 0)
+            strict_note(notes, mem_printf("ResourceQuota %s (%.*s) should be less than %s (%.*s)", name,
+                                          SLICE_ARGS(request), rows[i][2], SLICE_ARGS(limit)));
+    }
+}
+
 static void note_stateful_set(const struct json *o, struct strict *notes)
 {
     say(notes, json_int_at(o, "spec.revisionHistoryLimit", 0) < 0,
@@ -309,6 +333,7 @@ static const struct {
     {&kind_pod, note_pod_name},
     {&kind_replicaset, note_owner_name},
     {&kind_replicationcontroller, note_owner_name},
+    {&kind_resourcequota, note_quota},
     {&kind_resourceslice, note_resource_slice},
     {&kind_secret, note_secret},
     {&kind_service, note_service},

@@ -62,7 +62,7 @@ expect "an unknown field" 'unknown field "spec.size"' "$(widget b '{size: 3}' | 
 expect "the same, tolerated" 'Warning: unknown field "spec.size"' "$(widget b '{size: 3}' | kubectl create --validate=warn -f - 2>&1)"
 refuse_output "what was dropped" size kubectl get wd b -o yaml
 expect "a wrong value" 'spec.color: Unsupported value: "green": supported values: "red", "blue"' "$(widget c '{color: green}' | kubectl create -f - 2>&1)"
-expect "a rule" 'spec: Invalid value: "object": more than the most' "$(kubectl patch wd a --type merge -p '{"spec":{"replicas":6}}' 2>&1)"
+expect "a rule" 'spec: Invalid value: more than the most' "$(kubectl patch wd a --type merge -p '{"spec":{"replicas":6}}' 2>&1)"
 
 step "status, scale, columns, selectors and watches"
 # With a name instead of a selector, kubectl drops the watch's first event, which may be the change.

@@ -52,7 +52,7 @@ static void put_raw(const struct type *t, const struct field *f, const struct js
         put_schema_union(t, f, v, out);
     } else if (f->shape == FIELD_MAP) { /* lists of strings: a user's `extra`, and a schema's `dependencies` */
         for (struct json_iterator i = json_iterate(v); json_next(&i);)
-            proto_add_bytes(out, strcmp(f->name, "extra") == 0 ? 1 : 2, json_string(i.value));
+            proto_add_bytes(out, strcmp(f->name, "dependencies") == 0 ? 2 : 1, json_string(i.value));
     } else {
         const size_t mark = proto_begin(out, 1);
         json_print(v, out);

@@ -26,7 +26,7 @@ static void what_is_published(void **state)
         {"GET /openapi/v2", "", 200, "'com.example.v1.Tab':{'type':'object','x-kubernetes-group-version-kind'"},
         {"GET /openapi/v3/apis/example.com/v1", "", 200, "'description':'APIVersion defines"},
         {"GET /openapi/v3/apis/example.com/v1", "", 200, "'operationId':'readExampleComV1NamespacedTab','responses'"},
-        {"GET /openapi/v3/api/v1", "", 200, "'items':{'type':'string','default':''}"},
+        {"GET /openapi/v3/api/v1", "", 200, "'items':{'type':'string'}"},
         {"GET /apis/example.com/v1", "", 200, "'storageVersionHash':'L1pB1A7Dkds='"},
     };
     static const struct expectation named[] = {

@@ -140,7 +140,7 @@ static const struct sample {
      "spec.a[0].n: Required value\nspec.a[1].n: Required value\nspec.a[1]: Duplicate value: "
      "{'m':2}\n"},
     {SPEC("'a':{'type':'integer','maximum':5,'x-kubernetes-validations':[{'rule':'self < 4'}]}"), "{'a':7}",
-     "spec.a: Invalid value: 7: spec.a in body should be less than or equal to 5\nspec.a: Invalid value: 'integer': "
+     "spec.a: Invalid value: 7: spec.a in body should be less than or equal to 5\nspec.a: Invalid value: 7: "
      "failed rule: self < 4\n"},
     {SPEC("'a':{'type':'integer','x-kubernetes-validations':[{'rule':'self < 4'}]}"), "{'a':'x'}",
      "spec.a: Invalid value: 'string': spec.a in body must be of type integer: 'string'\n<nil>: Invalid value: null: "
@@ -153,9 +153,9 @@ static const struct sample {
      "{'a':{'b':'1','c':'2'}}",
      "<nil>: Invalid value: '': 'spec.a' must validate one and only one schema (oneOf). Found 2 valid alternatives\n"},
     {SPEC("'a':{'type':'integer','x-kubernetes-validations':[{'rule':'self % 2 == 0','message':'must be even'}]}"),
-     "{'a':3}", "spec.a: Invalid value: 'integer': must be even\n"},
+     "{'a':3}", "spec.a: Invalid value: 3: must be even\n"},
     {SPEC("'a':{'type':'integer','x-kubernetes-validations':[{'rule':'self % 2 == 0'}]}"), "{'a':3}",
-     "spec.a: Invalid value: 'integer': failed rule: self % 2 == 0\n"},
+     "spec.a: Invalid value: 3: failed rule: self % 2 == 0\n"},
     {SPEC("'a':{'type':'object','properties':{'b':{'type':'integer'}},'x-kubernetes-validations':[{'rule':'self.b < 2',"
           "'messageExpression':'\\'no more than 1, not \\' + "
           "string(self.b)','fieldPath':'.b','reason':'FieldValueForbidden'}]}"),
@@ -289,17 +289,17 @@ static const struct change {
 } changes[] = {
     {"a rule over both values",
      SPEC("'a':{'type':'integer','x-kubernetes-validations':[{'rule':'self >= oldSelf','message':'may not shrink'}]}"),
-     "{'a':3}", "{'a':2}", "spec.a: Invalid value: 'integer': may not shrink\n"},
+     "{'a':3}", "{'a':2}", "spec.a: Invalid value: 2: may not shrink\n"},
     {"a rule that holds", SPEC("'a':{'type':'integer','x-kubernetes-validations':[{'rule':'self >= oldSelf'}]}"),
      "{'a':3}", "{'a':4}", "{'a':4}"},
     {"a set in another order", SPEC("'a':{" SET "," RULE("self == oldSelf") "}"), "{'a':[1,2]}", "{'a':[2,1]}",
      "{'a':[2,1]}"},
     {"another set", SPEC("'a':{" SET "," RULE("self == oldSelf") "}"), "{'a':[1,2]}", "{'a':[2,3]}",
-     "spec.a: Invalid value: 'array': failed rule: self == oldSelf\n"},
+     "spec.a: Invalid value: failed rule: self == oldSelf\n"},
     {"a keyed list in another order", SPEC("'a':{" KEYED "," RULE("self == oldSelf") "}"),
      "{'a':[{'k':1,'v':null},{'k':2}]}", "{'a':[{'k':2},{'k':1,'v':null}]}", "{'a':[{'k':2},{'k':1,'v':null}]}"},
     {"another value under the same key", SPEC("'a':{" KEYED "," RULE("self == oldSelf") "}"), "{'a':[{'k':1,'v':1}]}",
-     "{'a':[{'k':1,'v':2}]}", "spec.a: Invalid value: 'array': failed rule: self == oldSelf\n"},
+     "{'a':[{'k':1,'v':2}]}", "spec.a: Invalid value: failed rule: self == oldSelf\n"},
     {"what was wrong and is the same", SPEC("'a':{'type':'integer','maximum':1},'b':{'type':'integer'}"),
      "{'a':3,'b':1}", "{'a':3,'b':2}", "{'a':3,'b':2}"},
     {"what was wrong and changes", SPEC("'a':{'type':'integer','maximum':1}"), "{'a':3}", "{'a':4}",

@@ -194,7 +194,7 @@ static struct json *after_status(struct json_doc *d, const struct kind *k)
 {
     struct json *o = parsed(d, "{'metadata':{'name':'x','labels':{'a':'b'}},'spec':{'a':1},'status':{'b':2}}");
     if (is_among(k, "FlowSchema PriorityLevelConfiguration VolumeAttachment ValidatingAdmissionPolicy APIService "
-                    "ServiceCIDR ResourceClaim"))
+                    "ServiceCIDR ResourceClaim PodCertificateRequest StorageVersionMigration"))
         return o;
 
     if (!is_among(k, "Deployment Namespace"))

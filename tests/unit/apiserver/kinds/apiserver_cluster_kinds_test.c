@@ -89,7 +89,7 @@ static const struct sample {
      "rageCapacity':false,'fsGroupPolicy':'ReadWriteOnceWithFSType','requiresRepublish':false,'seLinux"
      "Mount':false,'preventPodSchedulingIfMissing':false}}"},
     {&kind_csinode, "{'metadata':{'name':'x'},'spec':{'drivers':[{'name':'d','nodeID':'n'}]}}",
-     "{'spec':{'drivers':[{'name':'d','nodeID':'n','topologyKeys':null}]}}"},
+     "{'spec':{'drivers':[{'name':'d','nodeID':'n','topologyKeys':null}]},'status':{}}"},
     {&kind_csistoragecapacity, "{'metadata':{'name':'x'},'storageClassName':'c','capacity':'1024Mi'}",
      "{'storageClassName':'c','capacity':'1Gi'}"},
     {&kind_volumeattachment,
@@ -465,9 +465,7 @@ static const struct {
     {&kind_runtimeclass,
      "{'metadata':{'name':'x'},'overhead':{'podFixed':{'gpu':'1'}},'scheduling':{'tolerations':[{'oper"
      "ator':'Equal'}]}}",
-     "handler FieldValueInvalid Invalid value: \"\": a lowercase RFC 1123 label must consist of lower case "
-     "alphanumeric characters or '-', and must start and end with an alphanumeric character (e.g. 'my-name',  "
-     "or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')\n"
+     "handler FieldValueRequired Required value\n"
      "overhead.limits[gpu] FieldValueInvalid Invalid value: \"gpu\": must be a standard resource type or fully "
      "qualified\n"
      "overhead.limits[gpu] FieldValueInvalid Invalid value: \"gpu\": must be a standard resource for containers\n"
@@ -526,8 +524,7 @@ static const struct {
      "spec.paramRef FieldValueRequired Required value: one of name or selector must be specified\n"
      "spec.paramRef.parameterNotFoundAction FieldValueRequired Required value\n"
      "spec.policyName FieldValueRequired Required value\n"
-     "spec.validationActions FieldValueRequired Required value: at least one validation action is requ"
-     "ired\n"},
+     "spec.validationActions FieldValueRequired Required value\n"},
     {&kind_validatingadmissionpolicybinding,
      "{'metadata':{'name':'x'},'spec':{'policyName':'p','validationActions':['Deny','Warn','Deny','Sho"
      "ut'],'paramRef':{'name':'n','selector':{},'parameterNotFoundAction':'Ask'}}}",
@@ -794,11 +791,11 @@ static const struct {
      "Response':{'type':'Reject','queuing':{}}}}}",
      "spec.type FieldValueInvalid Invalid value: \"Exempt\": type must be 'Exempt' if and only if name is "
      "'exempt'\n"
-     "spec.limited FieldValueForbidden Forbidden: must be nil if the type is not Limited\n"},
+     "spec.limited FieldValueForbidden Forbidden\n"},
     {&kind_prioritylevelconfiguration,
      "{'metadata':{'name':'x'},'spec':{'type':'Limited','exempt':{'lendablePercent':101}}}",
-     "spec.limited FieldValueRequired Required value: must not be empty when type is Limited\n"
-     "spec.exempt FieldValueForbidden Forbidden: must be nil if the type is Limited\n"},
+     "spec.limited FieldValueRequired Required value\n"
+     "spec.exempt FieldValueForbidden Forbidden\n"},
     {&kind_prioritylevelconfiguration,
      "{'metadata':{'name':'x'},'spec':{'type':'Limited','limited':{'borrowingLimitPercent':-1,'limitRe"
      "sponse':{'type':'Queue','queuing':{'queues':4,'handSize':8,'queueLengthLimit':-1}}}}}",
@@ -817,8 +814,7 @@ static const struct {
      "{'metadata':{'name':'x'},'spec':{'type':'Some','limited':{'limitResponse':{'type':'Drop'}}}}",
      "spec.type FieldValueNotSupported Unsupported value: \"Some\": supported values: \"Exempt\", \"Li"
      "mited\"\n"
-     "spec.limited.limitResponse.type FieldValueNotSupported Unsupported value: \"Drop\": supported va"
-     "lues: \"Queue\", \"Reject\"\n"},
+     "spec.limited FieldValueForbidden Forbidden\n"},
     {&kind_event_v1, "{'metadata':{'name':'x'},'regarding':{'namespace':'ns'}}",
      "eventTime FieldValueRequired Required value\n"
      "type FieldValueInvalid Invalid value: \"\": has invalid value: \n"},
@@ -890,11 +886,10 @@ static const struct {
     {&kind_storageclass,
      "{'provisioner':'p','parameters':{'a':'b'},'reclaimPolicy':'Retain','volumeBindingMode':'WaitForF"
      "irstConsumer'}",
-     "parameters FieldValueForbidden Forbidden: updates to parameters are forbidden.\n"
-     "provisioner FieldValueForbidden Forbidden: updates to provisioner are forbidden.\n"
-     "reclaimPolicy FieldValueForbidden Forbidden: updates to reclaimPolicy are forbidden.\n"
-     "volumeBindingMode FieldValueInvalid Invalid value: \"WaitForFirstConsumer\": field is immutable"
-     "\n"},
+     "parameters FieldValueInvalid Invalid value: null: field is immutable\n"
+     "provisioner FieldValueInvalid Invalid value: null: field is immutable\n"
+     "reclaimPolicy FieldValueInvalid Invalid value: null: field is immutable\n"
+     "volumeBindingMode FieldValueInvalid Invalid value: null: field is immutable\n"},
     {&kind_storageclass, "{'allowVolumeExpansion':true,'mountOptions':['ro']}", NULL},
     {&kind_csidriver, "{'spec':{'attachRequired':false,'volumeLifecycleModes':['Ephemeral']}}",
      "spec.attachedRequired FieldValueInvalid Invalid value: false: field is immutable\n"

@@ -259,7 +259,7 @@ static void quotas(void **state)
     struct fixture *f = *state;
 #define HARD(a, b) "{'gpu.deviceclass.resource.k8s.io/devices':'" a "','requests.d.io/gpu':'" b "'}"
     expect(f, "POST " DRA "/deviceclasses", "{'metadata':{'name':'gpu'},'spec':{'extendedResourceName':'gpu'}}", 422,
-           "must be a valid extended resource name");
+           "must be a domain-prefixed path");
     expect(f, "POST " DRA "/deviceclasses", "{'metadata':{'name':'gpu'},'spec':{'extendedResourceName':'d.io/gpu'}}",
            201, "");
     expect(f, "POST " NS "/resourcequotas", "{'metadata':{'name':'q'},'spec':{'hard':" HARD("3", "2") "}}", 201, "");

@@ -26,8 +26,7 @@ static void test_bindings(void **state)
         {"'kind':'ServiceAccount','name':'a.b','namespace':'default'", NULL, NULL, NULL},
     };
     static const struct rule_row rules[] = {
-        {"'rules':[{'verbs':[],'apiGroups':[''],'resources':['pods']}]", "Required", "rules[0].verbs",
-         "verbs must contain at least one value"},
+        {"'rules':[{'verbs':[],'apiGroups':[''],'resources':['pods']}]", "Required", "rules[0].verbs", ""},
         {"'rules':[{'verbs':['get'],'resources':['pods']}]", "Required", "rules[0].apiGroups",
          "at least one api group"},
         {"'rules':[{'verbs':['get'],'apiGroups':['']}]", "Required", "rules[0].resources", "at least one resource"},
@@ -255,9 +254,10 @@ static void test_autoscalers(void **state)
 static void test_metadata(void **state)
 {
     static const struct rule_row owners[] = {
-        {"{'apiVersion':'v1','kind':'Event','name':'e','uid':'u'}", "Invalid", "metadata.ownerReferences",
+        {"{'apiVersion':'v1','kind':'Event','name':'e','uid':'u'}", "Invalid", "metadata.ownerReferences[0]",
          "/v1, Kind=Event is disallowed from being an owner"},
-        {"{'apiVersion':'v1','kind':'Pod','name':'e'}", "Invalid", "metadata.ownerReferences.uid", "must not be empty"},
+        {"{'apiVersion':'v1','kind':'Pod','name':'e'}", "Required", "metadata.ownerReferences[0].uid",
+         "must not be empty"},
         {"{'apiVersion':'v1','kind':'Pod','name':'e','uid':'u'}", NULL, NULL, NULL},
         {"{'apiVersion':'events.k8s.io/v1','kind':'Event','name':'e','uid':'u'}", NULL, NULL, NULL},
     };

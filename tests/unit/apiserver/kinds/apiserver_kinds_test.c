@@ -204,8 +204,7 @@ static void test_a_version_reads_what_another_wrote(void **state)
     shows(f, HPA("v2"), "[\"h\",\"Deployment/web\",\"memory: <unknown>/1Gi, cpu: <unknown>/60%\",\"1\",7,0,\"0s\"]");
     shows(f, HPA("v1"), "[\"h\",\"Deployment/web\",\"memory: <unknown>/1Gi, cpu: <unknown>/60%\",\"1\",7,0,\"0s\"]");
     refuses(f, "PATCH " HPA("v1") "/h", "{\"spec\":{\"maxReplicas\":0}}", 422,
-            "HorizontalPodAutoscaler.autoscaling \"h\" is invalid: [spec.maxReplicas: Invalid value: 0: must be "
-            "greater than 0, "
+            "HorizontalPodAutoscaler.autoscaling \"h\" is invalid: [spec.maxReplicas: Required value, "
             "spec.maxReplicas: Invalid value: 0: must be greater than or equal to `minReplicas`]");
     json_doc_free(d);
 }
@@ -216,7 +215,7 @@ static void test_autoscalers(void **state)
     static const struct {
         const char *spec, *message;
     } cases[] = {
-        {"", "[spec.maxReplicas: Invalid value: 0: must be greater than 0, spec.maxReplicas: Invalid value: 0: must be "
+        {"", "[spec.maxReplicas: Required value, spec.maxReplicas: Invalid value: 0: must be "
              "greater than or equal to "
              "`minReplicas`]"},
         {"\"minReplicas\":5,\"maxReplicas\":4",
