@@ -296,7 +296,7 @@ int api_get(struct api *a, const char *path, struct json_doc *d, struct json **r
     return api_result(status, why);
 }
 
-int api_find(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *why)
+int api_get_optional(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *why)
 {
     const int rv = api_get(a, path, d, ret, why);
     if (rv != ERR_NOT_FOUND)

@@ -83,7 +83,8 @@ static inline int api_result(int status, const struct err *why)
 }
 /* api_result of a GET. ERR_NOT_FOUND only for a 404. */
 int api_get(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *why);
-int api_find(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *why); /* 404: NULL */
+int api_get_optional(struct api *a, const char *path, struct json_doc *d, struct json **ret,
+                     struct err *why); /* 404: NULL */
 /* api_request for a caller that does not read the response. */
 int api_send(struct api *a, const char *method, const char *path, const struct json *body, struct err *why);
 /* Patches one key of a map such as "data". A value without data removes it. Returns what api_request does. */

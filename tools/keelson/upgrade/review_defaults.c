@@ -53,7 +53,7 @@ static int list_gateway_kind(struct api *api, const char *resource, struct json_
     SCOPED_TEXT char *path =
         kube_path("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/%s." GATEWAY_GROUP, resource);
     struct json *definition = NULL;
-    const int rv = api_find(api, path, d, &definition, reterr);
+    const int rv = api_get_optional(api, path, d, &definition, reterr);
     if (rv != 0 || gateway_served_version(definition).size == 0)
         return rv;
 
@@ -76,7 +76,7 @@ static int find_lost_hosts(struct api *api, const struct json *classes, struct b
     if (rv == 0)
         rv = list_into(api, "/api/v1/", "namespaces", d, lists, reterr);
     if (rv == 0)
-        rv = api_find(api, CLAIMS_COLLECTION "/" INGRESS_CLAIMS_NAME, d, &record, reterr);
+        rv = api_get_optional(api, CLAIMS_COLLECTION "/" INGRESS_CLAIMS_NAME, d, &record, reterr);
     if (rv == 0)
         review_ingresses(lists, record, out);
     return rv;
