@@ -80,6 +80,7 @@ const resourceScenarios = {
     create(...gpuUser('p', tolerant({ tolerationSeconds: 3600 }))),
     create(...gpuUser('q')),
     awaiting(create(rule('NoExecute', 'd')), ruleSays('PodsPendingEviction')),
+    remove('DeviceTaintRule', '@-rule'), // Kubernetes does not update the condition when someone else deletes the pod
   ],
   'devices: all, of which one is full': [
     create(...gpus(shared('d', '8'), shared('e', '8'), shared('f', '1'))),
