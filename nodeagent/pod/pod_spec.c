@@ -19,6 +19,7 @@
 #define FILE_MODE_DEFAULT 0644
 #define FOLDER_MODE_DEFAULT 0755
 #define POD_HOST_PORTS_MAX 64
+#define POD_CERTIFICATES_MAX 64
 #define HOSTNAME_MAX 63
 #define EXPANDED_MAX (1024 * 1024)
 #define PROBE_GROWTH_MAX (256 * 1024) /* bytes that variables add to the commands of a container's probes */
@@ -661,6 +662,16 @@ static void check_mounts(struct pod *p)
     map_release(&volumes);
 }
 
+/* For each one the node makes a key, creates a request and polls it, all at the same time. */
+static void check_certificates(struct pod *p)
+{
+    size_t count = 0;
+    for (const struct pod_volume *v = p->volumes; v < p->volumes + p->volume_count; v++)
+        for (size_t i = 0; i < v->source_count; i++)
+            count += v->sources[i].kind == POD_SOURCE_CERTIFICATE;
+    check_count(p, &p->unsupported, count, POD_CERTIFICATES_MAX, "podCertificate sources");
+}
+
 static bool asks_for_any(const struct pod_resources *r)
 {
     return r->cpu_request_milli > 0 || r->cpu_limit_milli > 0 || r->memory_request_bytes > 0 || r->memory_limit_bytes > 0;
@@ -853,6 +864,7 @@ int pod_parse(struct slice object_json, struct pod **ret, struct err *reterr)
     while (json_next(&at))
         parse_volume(p, at.value);
     check_mounts(p);
+    check_certificates(p);
     pod_support_check(p);
     p->qos = qos_of(p);
     *ret = p;

@@ -281,6 +281,24 @@ static void the_next_agent_finds_the_credential(void **state)
     assert_ok(host_remove_tree(memory, NULL));
 }
 
+/* The worker requests nothing for an unsupported pod. */
+static void a_pod_has_at_most_64_certificates(void **state)
+{
+    struct fixture *f = *state;
+    SCOPED(buf_release) struct buf sources = {0};
+    buf_append_str(&sources, "{'configMap':{'name':'bystander'}}");
+    for (int i = 0; i < 64; i++)
+        buf_append_str(&sources, "," CERTIFICATE);
+    use_pod(f, "u", sources.data);
+    assert_null(f->pod->unsupported);
+
+    buf_append_str(&sources, "]}},{'name':'w','projected':{'sources':[" CERTIFICATE);
+    use_pod(f, "u", sources.data);
+    assert_non_null(f->pod->unsupported);
+    assert_string_equal(f->pod->unsupported,
+                        "pod n/p has 65 podCertificate sources, but the limit is 64: re-create it with fewer");
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -291,6 +309,7 @@ int main(void)
         CASE(a_request_outlasts_refusals_and_its_deletion),
         CASE(a_canceled_request_is_silent),
         CASE(the_next_agent_finds_the_credential),
+        CASE(a_pod_has_at_most_64_certificates),
     };
     return RUN_TESTS(tests);
 }
