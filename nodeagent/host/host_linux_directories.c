@@ -198,6 +198,7 @@ int host_leave_main(int argc, char **argv)
     if (!unbind(root, &whole_kubelet) && unbind_each(root, kubelet_parts, ARRAY_LEN(kubelet_parts))) {
         socket_directory_remove(HOST_DEVICE_PLUGINS);
         socket_directory_remove(HOST_POD_RESOURCES);
+        socket_directory_remove(HOST_KUBELET "/pods-api");
         if (unlink(marker) == 0)
             (void)host_unmount_top(HOST_KUBELET); /* a mount of the directory on itself does no harm */
         (void)rmdir(HOST_KUBELET);                /* it stays if it has the administrator's files */
