@@ -78,9 +78,7 @@ static const struct setting {
 };
 
 /* The absent settings that stop the agent. Others are only warned of, so that a kubelet's file works as it is. */
-#define ESSENTIAL                                                                                                      \
-    "cpuManagerPolicy memoryManagerPolicy topologyManagerPolicy tracing memoryThrottlingFactor "                       \
-    "memoryReservationPolicy"
+#define ESSENTIAL "cpuManagerPolicy memoryManagerPolicy topologyManagerPolicy tracing"
 
 /* --- reading --- */
 
@@ -195,20 +193,13 @@ static bool is_done_anyway(const struct flag_row *row, const struct json *v)
     return is_simple && flag_row_lists(row, buf_slice(&text));
 }
 
-/* A file that was saved from /configz before Kubernetes 1.37 has this default, which had no effect there. */
-static bool is_former_default(const char *path, const struct json *v)
-{
-    return strcmp(path, "memoryThrottlingFactor") == 0 && json_type(v) == JSON_NUMBER &&
-           slice_is(json_number_text(v), "0.9");
-}
-
 /* For a setting that has no flag here. */
 static int row_check(struct reader *r, const char *path, const struct flag_row *row, const struct json *v,
                      struct err *reterr)
 {
     if (is_unset(v) || is_done_anyway(row, v))
         return 0;
-    if (separated_has(SLICE(ESSENTIAL), ' ', row->field) && !is_former_default(path, v))
+    if (separated_has(SLICE(ESSENTIAL), ' ', row->field))
         return err_set(reterr, ERR_BAD_REQUEST, "%s: %.*s; remove the setting", path, SLICE_ARGS(row->reason));
 
     ignore(r, path);

@@ -231,8 +231,6 @@ static void a_kubelet_configuration_takes_effect(void **state)
         {"cpuManagerPolicy: static", "the CPU manager is not supported"},
         {"memoryManagerPolicy: Static", "the memory manager is not supported"},
         {"topologyManagerPolicy: restricted", "the topology manager is not supported"},
-        {"memoryThrottlingFactor: 0.8", "memoryThrottlingFactor: memory is neither throttled nor reserved"},
-        {"memoryReservationPolicy: TieredReservation", "memoryReservationPolicy: memory is neither throttled"},
         {"tracing: {samplingRatePerMillion: 1}", "tracing is not supported"},
         {"allowedUnsafeSysctls: net.*", "allowedUnsafeSysctls has the wrong type"},
         {"systemReserved: {cpu: '1,memory=1Gi'}", "systemReserved has the wrong type or an invalid character"},
@@ -243,8 +241,10 @@ static void a_kubelet_configuration_takes_effect(void **state)
         assert_non_null(strstr(err.message, refused[i][1]));
         agent_options_release(&o);
     }
-    assert_ok(
-        parse_config("memoryThrottlingFactor: 0.9\nmemoryReservationPolicy: None\neventRecordQPS: 0", NULL, &o, NULL));
+    assert_ok(parse_config("memoryReservationPolicy: None\neventRecordQPS: 0", NULL, &o, NULL));
+    agent_options_release(&o);
+    assert_ok(parse_config("memoryThrottlingFactor: 0.8\nmemoryReservationPolicy: TieredReservation", NULL, &o, NULL));
+    assert_string_equal(o.ignored, "memoryThrottlingFactor, memoryReservationPolicy");
     agent_options_release(&o);
     assert_ok(parse("--config=/r/older-manifests", NULL, &o, NULL));
     assert_string_equal(agent_options_component(&o, NULL, "self").manifests, "/r/older-manifests");
