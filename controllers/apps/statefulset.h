@@ -28,7 +28,7 @@ struct retention {
     int64_t ordinal;
     const struct object *pod; /* NULL: it is about to be created */
     bool leaving;             /* a scale-down removes the pod */
-    bool waits;               /* it is not the member's turn, so its claims may lose or change an owner but gain none */
+    bool waits; /* it is not the member's turn, so its claims may lose an owner or return to the set, no more */
 };
 
 /* Sets the owners of the member's claims according to persistentVolumeClaimRetentionPolicy; a claim is deleted with

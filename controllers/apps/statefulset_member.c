@@ -212,7 +212,10 @@ bool statefulset_retain(const struct view *v, struct plan *p, const struct json 
         if (claim == NULL || claim->deleting || (claim->owner_count == 0 && !by_set && !by_scaling))
             continue;
         const struct json *member = about_member(p, set, r), *was = object_owners(claim, p->doc);
-        const struct json *owner = by_scaling && r->leaving ? member : by_set ? set : NULL;
+        const bool may_follow_pod = !r->waits || json_find(was, "uid", json_string_at(member, "metadata.uid")) != NULL;
+        const struct json *owner = by_set ? set : NULL;
+        if (by_scaling && r->leaving && may_follow_pod)
+            owner = member;
         const struct other_owners others = other_owners(p->doc, was, set, member);
         if (others.stale)
             continue; /* the garbage collector decides */

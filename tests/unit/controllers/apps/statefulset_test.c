@@ -299,6 +299,24 @@ static void a_member_gets_its_labels_back(void **state)
     plan_free(p);
 }
 
+static void a_claim_stays_with_the_set_until_it_is_its_pods_turn_to_go(void **state)
+{
+    struct fixture *f = *state;
+    fake_view_add(&f->v, "persistentvolumeclaims",
+                  "{\"metadata\":{\"name\":\"data-db-1\",\"namespace\":\"ns\",\"uid\":\"c\",\"ownerReferences\":[{"
+                  "\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"name\":\"db\",\"uid\":\"s1\","
+                  "\"controller\":true,\"blockOwnerDeletion\":true}]}}");
+    set_spec(f, "a:1",
+             "\"replicas\":1,\"persistentVolumeClaimRetentionPolicy\":{\"whenScaled\":\"Delete\",\"whenDeleted\":"
+             "\"Delete\"},\"volumeClaimTemplates\":[{\"metadata\":{\"name\":\"data\"}}]");
+    add_pod(f, "db-0", "x", "Running", true);
+    add_pod(f, "db-1", "x", "Running", false);
+    assert_plan(reconcile(f, f->new), "");
+
+    add_pod(f, "db-0", "x", "Running", false);
+    assert_plan(reconcile(f, f->new), "=data-db-1");
+}
+
 static void strangers_stay_strangers(void **state)
 {
     struct fixture *f = *state;
@@ -392,6 +410,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(updates_within_max_unavailable, setup, teardown),
         cmocka_unit_test_setup_teardown(claims_have_owners, setup, teardown),
         cmocka_unit_test_setup_teardown(a_member_gets_its_labels_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_claim_stays_with_the_set_until_it_is_its_pods_turn_to_go, setup, teardown),
         cmocka_unit_test_setup_teardown(strangers_stay_strangers, setup, teardown),
     };
     return RUN_TESTS(tests);
