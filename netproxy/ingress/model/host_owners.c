@@ -6,6 +6,7 @@
 #include "common/kube/ingress_names.h"
 #include "common/kube/ingress_nginx.h"
 #include "common/kube/object.h"
+#include "netproxy/ingress/model/model.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -122,6 +123,9 @@ void host_owners_add(struct host_owners *o, struct host_claim c)
         return;
 
     c.key = host_claim_key(&c, &o->arena);
+    if (!model_is_host(slice_from(c.key, slice_find(c.key, ' ') + 1))) /* a bad line would freeze the record */
+        return;
+
     c.pattern = slice_from(c.key, c.key.size - c.pattern.size);
     c.sequence = o->claim_count;
     ARENA_GROW(&o->arena, o->claims, o->claim_count, o->claim_capacity, 16);

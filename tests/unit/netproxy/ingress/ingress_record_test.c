@@ -4,6 +4,7 @@
 
 #include "common/encoding/yaml.h"
 #include "common/env/random.h"
+#include "common/kube/ingress_nginx.h"
 #include "netproxy/ingress/pass.h"
 
 #include <stdarg.h>
@@ -340,6 +341,27 @@ static void a_mistyped_namespace_releases_nothing(UNUSED void **state)
     settle();
     assert_false(serves_ingress("stranger", HOST));
     assert_problem("Taken", "by the line \"onwer serves " HOST "\"");
+}
+
+static void no_tenant_causes_a_bad_line(UNUSED void **state)
+{
+    SCOPED_TEXT char *longest = mem_printf(".%0252d", 0);
+    const char *const aliases[] = {".", longest};
+    for (size_t i = 0; i < ARRAY_LEN(aliases); i++) {
+        SCOPED_TEXT char *json =
+            mem_printf("{\"metadata\": {\"namespace\": \"stranger\", \"name\": \"a\", \"uid\": \"a\", "
+                       "\"resourceVersion\": \"1\", \"annotations\": {\"" NGINX_PREFIX "server-alias\": \"%s\"}}, "
+                       "\"spec\": {\"ingressClassName\": \"x\"}}",
+                       aliases[i]);
+        renew_pass();
+        put_json(INPUT_INGRESSES, slice_str(json));
+        settle();
+        assert_slice_equal(host_record_bad_line(json_get(stored_record(), "data")), "");
+    }
+
+    put_ingress("third", "new.test", "");
+    settle();
+    assert_true(serves_ingress("third", "new.test"));
 }
 
 static void a_deleted_record_is_written_again(UNUSED void **state)
@@ -696,6 +718,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_administrator_gives_a_host_away, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(a_bad_line_releases_nothing, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(a_mistyped_namespace_releases_nothing, begin_with_a_rival, end),
+        cmocka_unit_test_setup_teardown(no_tenant_causes_a_bad_line, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(a_deleted_record_is_written_again, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(a_host_is_not_served_before_its_line, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(one_namespace_cannot_fill_the_record, begin_with_a_rival, end),
