@@ -435,9 +435,11 @@ bool nginx_is_global_guard(struct slice key, struct slice value)
     value = slice_trim(value);
     if (value.size == 0 || slice_is(value, "false"))
         return false;
+    if (slice_is(key, "enable-modsecurity"))
+        return nginx_is_true(value);
     if (!slice_is(key, "whitelist-source-range"))
         return nginx_is_among(key, "denylist-source-range global-auth-url block-cidrs block-user-agents block-referers "
-                                   "enable-modsecurity http-snippet server-snippet location-snippet");
+                                   "http-snippet server-snippet location-snippet");
 
     for (struct slice range; (range = nginx_next_item(&value)).size > 0;)
         if (slice_is(range, "0.0.0.0/0"))

@@ -1,4 +1,4 @@
-/* Watches the single Secrets and ConfigMaps that the last pass has asked for, so that the controller holds no others.
+/* Watches the Secrets and ConfigMaps that the last pass has asked for, so that the controller holds no others.
  * ingress.c owns this. */
 #ifndef NETPROXY_INGRESS_INPUT_REFERENCES_H
 #define NETPROXY_INGRESS_INPUT_REFERENCES_H
@@ -14,7 +14,7 @@ struct references;
 
 /* A snapshot of the watched objects, which notes those that are asked for. A zeroed struct is empty. */
 struct referents {
-    struct map watched[REFERENCE_CONFIG_MAP + 1], wanted[REFERENCE_CONFIG_MAP + 1]; /* by key */
+    struct map watched[REFERENCE_KINDS], wanted[REFERENCE_KINDS]; /* by key */
 };
 
 void referents_want(struct referents *s, enum reference_kind kind, struct slice key);

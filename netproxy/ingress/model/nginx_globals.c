@@ -1,78 +1,86 @@
-/* Closes the Ingresses that depend on the source ranges or the authentication in ingress-nginx's ConfigMap. Enforcing
- * those instead would open every Ingress on the day that ingress-nginx is uninstalled. */
+/* Closes the Ingresses that depend on a restriction in ingress-nginx's ConfigMap. Enforcing that instead would open
+ * every Ingress on the day that ingress-nginx is uninstalled. */
 #include "common/base.h"
 
 #include "netproxy/ingress/model/model_parts.h"
 
-#define CHART "ingress-nginx"
+#define ANNOTATE "give this Ingress the annotation " NGINX_PREFIX
 
-static struct slice text_or_chart(const struct json *object, const char *key)
+/* It follows from the class, because no tenant's ConfigMap may close the Ingresses of others. */
+static struct slice namespace_of(const struct json *class)
 {
-    const struct slice text = json_string(json_get(object, key));
-    return text.size > 0 ? text : SLICE(CHART);
+    const struct json *annotations = json_at(class, "metadata.annotations");
+    const struct slice name = json_string(json_get(annotations, "meta.helm.sh/release-namespace"));
+    return name.size > 0 ? name : SLICE("ingress-nginx");
 }
 
-/* The name that ingress-nginx's chart and manifests give it. It follows from the class, because no tenant's ConfigMap
- * may close the Ingresses of others. NULL: its namespace does not exist. */
-static const char *config_map_of(struct work *w, const struct json *class)
+static struct slice release_of(const struct json *object)
 {
-    const struct json *labels = json_at(class, "metadata.labels");
-    const struct slice release = text_or_chart(labels, "app.kubernetes.io/instance"),
-                       chart = text_or_chart(labels, "app.kubernetes.io/name"),
-                       namespace =
-                           text_or_chart(json_at(class, "metadata.annotations"), "meta.helm.sh/release-namespace");
-    const struct host_owners *owners = w->in->owners;
-    if (owners == NULL || owners->namespaces == NULL || map_get(owners->namespaces, namespace) == NULL)
-        return NULL;
+    return json_string(json_get(json_at(object, "metadata.labels"), "app.kubernetes.io/instance"));
+}
 
-    if (memmem(release.data, release.size, chart.data, chart.size) != NULL)
-        return arena_printf(&w->out->arena, "%.*s/%.*s-controller", SLICE_ARGS(namespace), SLICE_ARGS(release));
-    return arena_printf(&w->out->arena, "%.*s/%.*s-%.*s-controller", SLICE_ARGS(namespace), SLICE_ARGS(release),
-                        SLICE_ARGS(chart));
+/* A namespace may have one release for public hosts and one for internal hosts. */
+static bool is_of_other_release(const struct json *map, const struct json *class)
+{
+    return release_of(map).size > 0 && release_of(class).size > 0 && !slice_equal(release_of(map), release_of(class));
 }
 
 static bool has(const struct annotated *a, const char *name) { return annotation(a, name).size > 0; }
 
-/* The annotation that has to replace this key, or NULL. Snippets and the like have none, and close nothing. */
-static const char *missing_annotation(const struct annotated *a, struct slice key)
+/* NULL: the Ingress's own annotation replaces this key. */
+static const char *remedy_for(const struct annotated *a, struct slice key)
 {
     const struct json *annotations = json_at(a->ingress, "metadata.annotations");
     const bool is_exempt = slice_is(json_string(json_get(annotations, NGINX_PREFIX "enable-global-auth")), "false");
 
-    if (slice_is(key, "whitelist-source-range") && !has(a, "allowlist-source-range") &&
-        !has(a, "whitelist-source-range"))
-        return "allowlist-source-range";
-    if (nginx_is_among(key, "denylist-source-range block-cidrs") && !has(a, "denylist-source-range"))
-        return "denylist-source-range";
-    return slice_is(key, "global-auth-url") && !has(a, "auth-url") && !is_exempt ? "auth-url" : NULL;
+    if (slice_is(key, "whitelist-source-range"))
+        return has(a, "allowlist-source-range") || has(a, "whitelist-source-range") ? NULL
+                                                                                    : ANNOTATE "allowlist-source-range";
+    if (nginx_is_among(key, "denylist-source-range block-cidrs"))
+        return has(a, "denylist-source-range") ? NULL : ANNOTATE "denylist-source-range";
+    if (slice_is(key, "global-auth-url"))
+        return has(a, "auth-url") || is_exempt ? NULL : ANNOTATE "auth-url";
+    return "remove that key if the Ingresses can do without it";
 }
 
+static void close_for_map(struct work *w, struct annotated *a, const struct json *map)
+{
+    for (struct json_iterator i = json_iterate(json_get(map, "data")); json_next(&i);) {
+        const char *remedy = nginx_is_global_guard(i.key, json_string(i.value)) ? remedy_for(a, i.key) : NULL;
+        if (remedy == NULL)
+            continue;
+        model_problem(w->out, a->ingress, "Refused",
+                      arena_printf(&w->out->arena,
+                                   "not served: %.*s in the ConfigMap %s may restrict access, and keelson does not "
+                                   "enforce it: %s",
+                                   SLICE_ARGS(i.key), model_name_of(w, map), remedy));
+        a->closed_status = 403;
+    }
+}
+
+/* The ConfigMap's name is configurable, so it is known by its keys. */
 void nginx_close_for_globals(struct work *w, struct annotated *a, const struct json *class)
 {
+    const struct slice namespace = namespace_of(class);
+    const struct host_owners *owners = w->in->owners;
+    if (owners == NULL || owners->namespaces == NULL || map_get(owners->namespaces, namespace) == NULL)
+        return;
+
     struct arena *arena = &w->out->arena;
-    const char *key = config_map_of(w, class);
-    struct reference map;
+    const struct slice key = slice_str(arena_printf(arena, "%.*s/", SLICE_ARGS(namespace)));
+    struct reference maps;
     struct err why;
-    const int rv = key == NULL
-                       ? ERR_NOT_FOUND
-                       : w->in->view.reference(w->in->view.arg, REFERENCE_CONFIG_MAP, slice_str(key), &map, &why);
+    const int rv = w->in->view.reference(w->in->view.arg, REFERENCE_NGINX_GLOBALS, key, &maps, &why);
     if (rv == ERR_NOT_FOUND)
         return;
     if (rv != 0) {
-        model_problem(w->out, a->ingress, "NoReference", arena_printf(arena, "ConfigMap %s: %s", key, why.message));
+        model_problem(w->out, a->ingress, "NoReference",
+                      arena_printf(arena, "ingress-nginx's ConfigMap in %.*s: %s", SLICE_ARGS(namespace), why.message));
         a->closed_status = 503;
         return;
     }
 
-    for (struct json_iterator i = json_iterate(map.data); json_next(&i);) {
-        const char *missing = nginx_is_global_guard(i.key, json_string(i.value)) ? missing_annotation(a, i.key) : NULL;
-        if (missing == NULL)
-            continue;
-        model_problem(w->out, a->ingress, "Refused",
-                      arena_printf(arena,
-                                   "not served: %.*s in the ConfigMap %s restricts access, and keelson does not "
-                                   "enforce it: give this Ingress the annotation " NGINX_PREFIX "%s",
-                                   SLICE_ARGS(i.key), key, missing));
-        a->closed_status = 403;
-    }
+    for (struct json_iterator i = json_iterate(maps.data); json_next(&i);)
+        if (!is_of_other_release(i.value, class))
+            close_for_map(w, a, i.value);
 }

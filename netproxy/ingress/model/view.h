@@ -6,7 +6,12 @@
 #include "common/encoding/json.h"
 #include "common/err.h"
 
-enum reference_kind { REFERENCE_SECRET, REFERENCE_CONFIG_MAP };
+enum reference_kind {
+    REFERENCE_SECRET,
+    REFERENCE_CONFIG_MAP,
+    REFERENCE_NGINX_GLOBALS, /* the key is "namespace/"; `data` lists its ConfigMaps that have a global guard */
+    REFERENCE_KINDS,
+};
 
 /* A Secret or a ConfigMap. The texts are valid PEM, or empty. */
 struct reference {

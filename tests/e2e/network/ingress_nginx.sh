@@ -71,6 +71,14 @@ set_guards ingress-nginx ingress-nginx-controller 'whitelist-source-range: 198.5
 until_output 20 "source ranges" '^403 301 403 301$' statuses
 set_guards ingress-nginx ingress-nginx-controller 'whitelist-source-range: "0.0.0.0/0, ::/0"'
 until_output 20 "ranges that admit all" '^301 301 301 301$' statuses
+set_guards ingress-nginx ingress-nginx-controller 'server-snippet: "deny all;"'
+until_output 20 "a snippet" '^403 403 403 301$' statuses
+set_guards ingress-nginx ingress-nginx-controller 'enable-modsecurity: "False"'
+set_guards ingress-nginx 'internal, labels: {app.kubernetes.io/instance: internal}' \
+    'global-auth-url: "http://login.test"'
+until_output 20 "a ConfigMap with another name" '^403 403 301 301$' statuses
+kubectl label ingressclass nginx app.kubernetes.io/instance=public >/dev/null || fail "the class's release"
+until_output 20 "that of another release" '^301 301 301 301$' statuses
 set_guards kube-system edge-ingress-nginx-controller 'global-auth-url: "http://login.test"'
 kubectl patch ingressclass nginx -p '{"metadata": {"labels": {"app.kubernetes.io/instance": "edge"},
     "annotations": {"meta.helm.sh/release-namespace": "kube-system"}}}' >/dev/null || fail "the class"

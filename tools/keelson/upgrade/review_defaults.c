@@ -101,7 +101,7 @@ static int find_shared_hosts(struct api *api, const struct json *classes, struct
 
 /* --- the class nginx --- */
 
-/* The ingress closes for only some keys, and finds the ConfigMap only under its usual name. */
+/* The ingress would close Ingresses for it, or miss it in a namespace that the class does not name. */
 static void find_global_guard(struct api *api, const struct json *classes, struct buf *out)
 {
     struct err why;
