@@ -3,6 +3,7 @@
  * leader continues from them. They are written together with the status. */
 #include "common/base.h"
 
+#include "common/env/clock.h"
 #include "common/kube/fields.h"
 #include "common/saturate.h"
 #include "controllers/autoscaling/autoscaler.h"
@@ -15,6 +16,7 @@
 #define COMPONENT "horizontal-pod-autoscaler"
 #define BELOW_LEAST "Current number of replicas below Spec.MinReplicas"
 #define AT_ZERO "ScaledToZero"
+#define SCALE_SEEN_US 60000000 /* by then the caches and polls show a scale */
 #define WANTED "keelson.io/recommendations"
 #define CHANGED "keelson.io/replica-changes"
 
@@ -466,6 +468,24 @@ static bool was_refused(const struct autoscaler *a)
     return slice_is(json_string_at(stored, "reason"), "FailedUpdateScale");
 }
 
+/* A write can take effect although it times out or gets a server error. */
+static bool has_had_no_effect(struct slice failure)
+{
+    (void)slice_cut(&failure, ' '); /* "PATCH /apis/…: 403: text" */
+    (void)slice_cut(&failure, ' ');
+    return slice_has_prefix(failure, SLICE("4"));
+}
+
+/* Someone else has started the target again, so its next zero may be theirs too. */
+static bool has_left_zero(const struct autoscaler *a)
+{
+    int64_t scaled_us;
+    if (a->pace.replicas == 0 || !has_scaled_to_zero(a))
+        return false;
+    return time_parse(json_string_at(a->tree, "status.lastScaleTime"), &scaled_us) != 0 ||
+           view_since_us(a->view, a->object, scaled_us) + SCALE_SEEN_US <= a->view->wall_us;
+}
+
 /* A failed action holds back the status, so the refusal gets a plan of its own. The next plan scales again. */
 static bool report_refusal(struct autoscaler *a)
 {
@@ -473,7 +493,7 @@ static bool report_refusal(struct autoscaler *a)
     if (why.size == 0 || was_refused(a))
         return false;
 
-    if (a->pace.replicas > 0 && has_scaled_to_zero(a))
+    if (a->pace.replicas > 0 && has_scaled_to_zero(a) && has_had_no_effect(a->view->failures))
         set_at_zero(a, false);
     set(a, "AbleToScale", false, "FailedUpdateScale",
         arena_printf(&a->plan->arena, "the HPA controller was unable to update the target scale: %.*s",
@@ -569,6 +589,8 @@ static void evaluate(struct autoscaler *a)
     if (report_target(a)) {
         struct recommendations w = {.statuses = json_new_array(d)};
         read_pace(a);
+        if (has_left_zero(a))
+            set_at_zero(a, false);
         int64_t before = a->pace.replicas, replicas = decide(a, &w);
         set_count(d, a->status, "currentReplicas", before);
         if (replicas >= 0)

@@ -642,6 +642,7 @@ static void custom_metrics(void **state)
 }
 
 #define AT_ZERO "'conditions':[{'type':'ScaledToZero','status':'True'}]"
+#define JUST_SCALED "'lastScaleTime':'2023-11-14T22:13:10Z'," /* ten seconds before NOW_S */
 
 static const struct zero_case {
     int replicas, least;
@@ -657,7 +658,13 @@ static const struct zero_case {
     {0, 0, CPU_HALF "," EXTERNAL(IN_ALL), "25", AT_ZERO, "", "3S", "NotScaledToZero"},
     {0, 6, EXTERNAL(IN_ALL), "0", AT_ZERO, "", "6S", "NotScaledToZero"},
     {0, 0, EXTERNAL(IN_ALL), "25", "", "", "S", "ScalingDisabled"},
-    {2, 0, EXTERNAL(IN_ALL), "0", AT_ZERO, "PATCH /x: 403 no", "S", "NotScaledToZero"},
+    {2, 0, EXTERNAL(IN_ALL), "0", JUST_SCALED AT_ZERO, "PATCH /x: 403: no", "S", "NotScaledToZero"},
+    {2, 0, EXTERNAL(IN_ALL), "0", JUST_SCALED AT_ZERO, "PATCH /x: 504: late", "S",
+     "'type':'ScaledToZero','status':'True'"},
+    {2, 0, EXTERNAL(IN_ALL), "0", JUST_SCALED AT_ZERO, "PATCH /x: connection reset", "S",
+     "'type':'ScaledToZero','status':'True'"},
+    {2, 0, EXTERNAL(PER_POD), "20", AT_ZERO, "", "S", "NotScaledToZero"},
+    {2, 0, EXTERNAL(PER_POD), "20", JUST_SCALED AT_ZERO, "", "S", "'type':'ScaledToZero','status':'True'"},
 };
 
 static void respond_quietly(void *arg, const char *path, const char *autoscaler)
