@@ -42,7 +42,9 @@ is_strict_and_whole() { # when
 
 step "a cluster of 1.2.0 that is strict already"
 providers '{identity: {}}'
-start_old "$old" --apiserver-arguments "--encryption-provider-config=$work/keys"
+start_old "$old" --apiserver-arguments "--encryption-provider-config=$work/keys --feature-gates=HPAScaleToZero=false"
+is_refused "arguments.apiserver: .* HPAScaleToZero cannot be turned off" --dry-run
+sed -i 's/ --feature-gates=HPAScaleToZero=false//' "$CLUSTER_DIR/cluster.json"
 . "$CLUSTER_DIR/rsctl.env"
 { kubectl create clusterrole reader --verb get --resource '*' &&
     kubectl create rolebinding reader --clusterrole reader --user rita &&

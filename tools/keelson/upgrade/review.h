@@ -31,7 +31,7 @@ int review_cluster(const struct cluster *c, bool is_forced, struct err *reterr);
 /* --- review_defaults.c --- */
 /* Appends a list of the settings that an upgrade reviews and turns on, unless `chosen` has them. That may be NULL. */
 int review_unchosen(const struct cluster *c, const struct config *chosen, struct buf *out, struct err *reterr);
-/* Appends a line for each Ingress, NetworkPolicy and backup command that a default of the upgrade affects.
+/* Appends a line for each Ingress, NetworkPolicy, backup command and feature gate that a new default affects.
  * `chosen` has the settings that the user is applying, or is NULL. */
 int review_defaults(const struct cluster *c, const struct config *chosen, struct api *api, struct buf *out,
                     struct err *reterr);

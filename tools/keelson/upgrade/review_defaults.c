@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "common/kube/flags/kube_flags.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "netproxy/ingress/gateway/gateway.h"
@@ -170,6 +171,28 @@ static int find_egress_policies(const struct cluster *c, struct api *api, struct
     return rv;
 }
 
+/* --- feature gates --- */
+
+/* A component accepts only a gate's default, which a release of Kubernetes can change. */
+static void find_refused_gates(const struct setting *s, const char *arguments, struct buf *out)
+{
+    SCOPED(buf_release) struct buf word = {};
+    struct kube_flag given = {.name = "feature-gates"};
+    if (!flag_table_flag(flag_table_counterpart(s->restarts), slice_str(given.name), &given.row))
+        return;
+
+    for (struct slice rest = slice_str(arguments); list_next(&rest, &word);) {
+        struct slice value = buf_slice(&word);
+        if (!list_has("--feature-gates -feature-gates", slice_cut(&value, '=')))
+            continue;
+
+        struct err why;
+        given.value = value.data == NULL && list_next(&rest, &word) ? word.data : value.data;
+        if (given.value != NULL && kube_flag_check(&given, &why) != 0)
+            buf_printf(out, "%s: %s would not start: %s\n", s->key, s->restarts, why.message);
+    }
+}
+
 /* --- all --- */
 
 int review_unchosen(const struct cluster *c, const struct config *chosen, struct buf *out, struct err *reterr)
@@ -197,6 +220,10 @@ int review_defaults(const struct cluster *c, const struct config *chosen, struct
     SCOPED(buf_release) struct buf unchosen = {};
     struct cluster_settings published = {};
     struct json *classes = NULL;
+    for (const struct setting *s = settings; s->key != NULL; s++)
+        if (s->is_arguments && (chosen == NULL || config_value(chosen, s) == NULL))
+            find_refused_gates(s, setting_field(s, c), out);
+
     int rv = list(api, NETWORKING "ingressclasses", d, &classes, reterr);
     if (rv == 0)
         rv = find_shared_hosts(api, classes, out, reterr);
