@@ -6,7 +6,7 @@
  *
  * The patch is empty and names no version. So it can neither overwrite nor create an object, and its success means
  * that the store has the object in today's version and under today's key. All pages are read before the first patch,
- * because a continue token expires. */
+ * because a continue token expires. A GET confirms each 404 of a patch, because a webhook can deny with that status. */
 #include "common/base.h"
 
 #include "controllers/framework/rewrite.h"
@@ -22,7 +22,7 @@
 #define CHECK_AFTER_OBJECTS 100
 #define ATTEMPTS_MAX 5 /* for one request; then the next plan begins anew */
 
-enum step { READ, MARK, LIST, PATCH, CHECK, READ_AGAIN, SETTLE, OVER };
+enum step { READ, MARK, LIST, PATCH, CONFIRM, CHECK, READ_AGAIN, SETTLE, OVER };
 
 struct rewrite {
     struct arena *arena;
@@ -35,7 +35,7 @@ struct rewrite {
     struct rewrite_request request;
     const char **paths;
     size_t count, capacity, done;
-    struct err result;
+    struct err miss, result; /* the 404 that is being confirmed; the outcome */
 };
 
 static void get(struct rewrite *w, enum step step, const char *path, const char *accept)
@@ -147,6 +147,7 @@ static void settle(struct rewrite *w, const struct json *crd, int64_t wall_us)
 /* `o` is NULL for an absent object. */
 static void take_success(struct rewrite *w, const struct json *o, int64_t wall_us)
 {
+    const bool ends_object = w->step == PATCH || w->step == CONFIRM;
     if (w->step != READ && w->step != READ_AGAIN) /* these repeat after a conflict */
         w->attempts = 0;
 
@@ -159,12 +160,12 @@ static void take_success(struct rewrite *w, const struct json *o, int64_t wall_u
         list(w, SLICE(""));
     } else if (w->step == LIST) {
         take_page(w, o);
-    } else if (w->step == PATCH && ++w->done % CHECK_AFTER_OBJECTS == 0) {
+    } else if (ends_object && ++w->done % CHECK_AFTER_OBJECTS == 0) {
         get(w, CHECK, w->own_path, KUBE_METADATA);
     } else if (w->step == CHECK && !slice_is(json_string_at(o, "metadata.uid"), w->uid)) {
         (void)err_set(&w->result, ERR_CANCELED, "the migration was deleted"); /* the result */
         end(w);
-    } else if (w->step == PATCH || w->step == CHECK) {
+    } else if (ends_object || w->step == CHECK) {
         patch_next(w);
     } else if (w->step == READ_AGAIN) {
         settle(w, o, wall_us);
@@ -192,7 +193,7 @@ static enum rewrite_next take_error(struct rewrite *w, int status, const struct 
         (void)err_set(&w->result, is_refused ? ERR_INVALID : ERR_UNAVAILABLE, "%zu/%zu not yet migrated. %s: %s",
                       w->count - w->done, w->count, is_refused ? REWRITE_REFUSED : "retrying after an error",
                       why->message); /* the result */
-    if (is_refused && (w->step == LIST || w->step == PATCH || w->step == CHECK))
+    if (is_refused && (w->step == LIST || w->step == PATCH || w->step == CONFIRM || w->step == CHECK))
         end(w);
     else
         w->step = OVER;
@@ -205,7 +206,7 @@ enum rewrite_next rewrite_take(struct rewrite *w, int status, struct slice body,
     SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *o = NULL;
     struct err bad;
-    const bool may_be_absent = w->step == READ || w->step == PATCH || w->step == CHECK;
+    const bool may_be_absent = w->step == READ || w->step == PATCH || w->step == CONFIRM || w->step == CHECK;
     if (status == 0 && json_parse(d, body, &o, &bad) != 0)
         return take_error(w, ERR_UNAVAILABLE, &bad);
     if (status == 0 && w->step == LIST && !slice_has_suffix(json_string_at(o, "kind"), SLICE("List")))
@@ -213,6 +214,15 @@ enum rewrite_next rewrite_take(struct rewrite *w, int status, struct slice body,
     if (status != 0 && !(may_be_absent && kube_proves_absence(status, body)))
         return take_error(w, status, why);
 
+    if (w->step == PATCH && status != 0) {
+        w->miss = *why;
+        get(w, CONFIRM, w->paths[w->done], KUBE_METADATA);
+        return REWRITE_CONTINUES;
+    }
+    if (w->step == CONFIRM && status == 0) {
+        patch_next(w); /* the same object */
+        return take_error(w, ERR_NOT_FOUND, &w->miss);
+    }
     take_success(w, o, wall_us);
     return w->step == OVER ? REWRITE_IS_OVER : REWRITE_CONTINUES;
 }

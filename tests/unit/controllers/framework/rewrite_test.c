@@ -66,11 +66,25 @@ static void a_deleted_object_needs_no_rewrite(void **state)
 {
     struct fixture *f = *state;
     respond(f, NOTE("a"), ERR_NOT_FOUND, ABSENT);
+    assert_int_equal(rewrite_request(f->w)->patch.size, 0);
+    respond(f, NOTE("a"), ERR_NOT_FOUND, ABSENT);
     respond(f, NOTE("b"), 0, "{}");
     respond(f, CRD_PATH, 0, CRD("1"));
     assert_true(patch_has(f, "\"storedVersions\":[\"v2\"]") && patch_has(f, "\"resourceVersion\":\"7\""));
     assert_int_equal(respond(f, CRD_PATH "/status", 0, "{}"), REWRITE_IS_OVER);
     assert_ok(rewrite_result(f->w)->code);
+}
+
+/* An operator's webhook often passes on the NotFound of something that the object refers to. */
+static void a_denial_with_404_is_no_deletion(void **state)
+{
+    struct fixture *f = *state;
+    for (enum rewrite_next next = REWRITE_PAUSES; next == REWRITE_PAUSES;) {
+        assert_slice_equal(rewrite_request(f->w)->patch, "{}");
+        respond(f, NOTE("a"), ERR_NOT_FOUND, ABSENT);
+        next = respond(f, NOTE("a"), 0, ITEM("a"));
+    }
+    assert_string_equal(rewrite_result(f->w)->message, "2/2 not yet migrated. retrying after an error: no");
 }
 
 static void no_other_error_counts_as_done(void **state)
@@ -110,6 +124,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_deleted_object_needs_no_rewrite, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_denial_with_404_is_no_deletion, setup, teardown),
         cmocka_unit_test_setup_teardown(no_other_error_counts_as_done, setup, teardown),
         cmocka_unit_test_setup_teardown(a_refusal_fails_it, setup, teardown),
         cmocka_unit_test_setup_teardown(a_changed_crd_needs_another_run, setup, teardown),
