@@ -12,7 +12,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define GZIP_BYTES_A_WEIGHT 8 /* compressing so much noise has the weight 1 (job.h) */
+#define GZIP_BYTES_A_WEIGHT 8   /* compressing so much noise has the weight 1 (job.h) */
+#define AUDIT_ID_BYTES_MAX 1024 /* that is echoed: a response's head is in nobody's share */
 #define HEADERS_MAX (20 + WARNINGS_MAX)
 _Static_assert(STRICT_ERRORS_MAX == WARNINGS_MAX, "every note must fit into a Warning header");
 
@@ -71,7 +72,7 @@ static void headers_make(struct api_request *r, const char *content_type, struct
     random_uuid(&r->api->env->random, h->audit);
     if (ids.audit != NULL)
         audit = slice_str(ids.audit);
-    header_add(h, "Audit-Id", audit.size > 0 ? audit : slice_str(h->audit));
+    header_add(h, "Audit-Id", audit.size > 0 && audit.size <= AUDIT_ID_BYTES_MAX ? audit : slice_str(h->audit));
     header_add(h, "Cache-Control", r->cache.control == NULL ? SLICE("no-cache, private") : slice_str(r->cache.control));
     if (r->cache.etag[0] != '\0') {
         header_add(h, "ETag", slice_str(r->cache.etag));

@@ -193,16 +193,39 @@ bool rbac_rule_allows(const struct json *rule, const struct attributes *a)
     return named;
 }
 
-static bool subject_is(const struct json *s, const struct user *u, struct slice namespace)
+#define FEW_GROUPS 32
+#define SCANS_PER_INDEX 16 /* which cost about the same */
+
+/* Looks names up among a user's groups, so that the work does not grow with the product of groups and subjects. */
+struct membership {
+    const struct user *user;
+    size_t scans;
+    struct map index;
+};
+
+static bool is_member(struct membership *m, struct slice group)
 {
+    const struct user *u = m->user;
+    if (u->group_count <= FEW_GROUPS || ++m->scans < SCANS_PER_INDEX)
+        return user_in_group(u, group);
+
+    for (size_t i = 0; m->scans == SCANS_PER_INDEX && i < u->group_count; i++)
+        if (u->groups[i].size > 0)                              /* no subject has an empty name */
+            (void)map_put_borrowed(&m->index, u->groups[i], m); /* it may be repeated */
+    return map_get(&m->index, group) != NULL;
+}
+
+static bool subject_is(const struct json *s, struct membership *m, struct slice namespace)
+{
+    const struct user *u = m->user;
     const struct slice name = json_string(json_get(s, "name"));
-    if (!slice_has_suffix(u->name, name) && !user_in_group(u, name)) /* as most subjects */
+    if (!slice_has_suffix(u->name, name) && !is_member(m, name)) /* as most subjects */
         return false;
     const struct slice kind = json_string_at(s, "kind");
     if (slice_is(kind, "User"))
         return slice_equal(name, u->name);
     if (slice_is(kind, "Group"))
-        return user_in_group(u, name);
+        return is_member(m, name);
     struct slice rest = u->name, own = json_string_at(s, "namespace");
     if (!slice_is(kind, "ServiceAccount") || !slice_has_prefix(rest, SLICE("system:serviceaccount:")))
         return false;
@@ -210,11 +233,11 @@ static bool subject_is(const struct json *s, const struct user *u, struct slice 
     return slice_equal(slice_cut(&rest, ':'), own.size > 0 ? own : namespace) && slice_equal(rest, name);
 }
 
-static const struct json *binding_subject(const struct binding *b, const struct user *u)
+static const struct json *binding_subject(const struct binding *b, struct membership *m)
 {
     struct json_iterator i = json_iterate(json_get(b->object, "subjects"));
     while (json_next(&i)) {
-        if (subject_is(i.value, u, b->namespace))
+        if (subject_is(i.value, m, b->namespace))
             return i.value;
     }
     return NULL;
@@ -223,7 +246,7 @@ static const struct json *binding_subject(const struct binding *b, const struct 
 /* Iterates over the bindings that name a user: the ClusterRoleBindings, then the RoleBindings of one namespace. */
 struct user_bindings {
     const struct rbac *rbac;
-    const struct user *user;
+    struct membership membership;
     struct slice namespace;
     struct parsed_list cluster, local;
     size_t at;
@@ -234,13 +257,15 @@ struct user_bindings {
 static struct user_bindings bindings_of(struct rbac *r, const struct user *u, struct slice namespace)
 {
     struct user_bindings i = {.rbac = r,
-                              .user = u,
+                              .membership = {.user = u},
                               .namespace = namespace,
                               .cluster = parsed_cache_list(&r->cluster_role_bindings, SLICE(""))};
     if (namespace.size > 0)
         i.local = parsed_cache_list(&r->role_bindings, namespace);
     return i;
 }
+
+static void bindings_release(struct user_bindings *i) { map_release(&i->membership.index); }
 
 static bool bindings_next(struct user_bindings *i)
 {
@@ -249,7 +274,7 @@ static bool bindings_next(struct user_bindings *i)
         const struct parsed_list *list = local ? &i->local : &i->cluster;
         const size_t at = local ? i->at - i->cluster.count : i->at;
         i->binding = (struct binding){list->trees[at], local ? i->namespace : SLICE(""), list->sources[at]};
-        i->subject = binding_subject(&i->binding, i->user);
+        i->subject = binding_subject(&i->binding, &i->membership);
         if (i->subject != NULL && i->rbac->is_void(i->binding.object))
             i->subject = NULL;
     }
@@ -279,7 +304,7 @@ static void explain(const struct binding *b, const struct json *subject, struct 
 
 bool rbac_allows(struct rbac *r, const struct user *u, const struct attributes *a, struct buf *reason)
 {
-    struct user_bindings b = bindings_of(r, u, a->is_resource ? a->namespace : SLICE(""));
+    SCOPED(bindings_release) struct user_bindings b = bindings_of(r, u, a->is_resource ? a->namespace : SLICE(""));
     while (bindings_next(&b)) {
         const struct role role = role_of(r, &b.binding);
         struct json_iterator i = json_iterate(role.rules);
@@ -311,7 +336,8 @@ static int64_t rule_revision(const struct role *role, size_t rule)
 int64_t rbac_allows_since(struct rbac *r, const struct user *u, const struct attributes *a)
 {
     int64_t since = INT64_MAX;
-    for (struct user_bindings b = bindings_of(r, u, a->namespace); bindings_next(&b);) {
+    SCOPED(bindings_release) struct user_bindings b = bindings_of(r, u, a->namespace);
+    while (bindings_next(&b)) {
         const struct role role = role_of(r, &b.binding);
         for (struct json_iterator i = json_iterate(role.rules); json_next(&i);) {
             if (!rbac_rule_allows(i.value, a))
@@ -325,7 +351,7 @@ int64_t rbac_allows_since(struct rbac *r, const struct user *u, const struct att
 
 static bool grants_verb(struct rbac *r, const struct user *u, struct slice namespace, struct slice verb)
 {
-    struct user_bindings b = bindings_of(r, u, namespace);
+    SCOPED(bindings_release) struct user_bindings b = bindings_of(r, u, namespace);
     if (namespace.size > 0)
         b.at = b.cluster.count;
 
@@ -357,7 +383,7 @@ bool rbac_may_grant(struct rbac *r, const struct user *u, struct slice verb)
 
 void rbac_dangling(struct rbac *r, const struct user *u, const struct attributes *a, struct buf *out)
 {
-    struct user_bindings b = bindings_of(r, u, a->is_resource ? a->namespace : SLICE(""));
+    SCOPED(bindings_release) struct user_bindings b = bindings_of(r, u, a->is_resource ? a->namespace : SLICE(""));
     while (bindings_next(&b)) {
         if (role_of(r, &b.binding).rules != NULL)
             continue;
@@ -370,7 +396,7 @@ void rbac_dangling(struct rbac *r, const struct user *u, const struct attributes
 void rbac_rules(struct rbac *r, const struct user *u, struct slice namespace,
                 void (*rule)(void *arg, const struct json *policy_rule), void *arg)
 {
-    struct user_bindings b = bindings_of(r, u, namespace);
+    SCOPED(bindings_release) struct user_bindings b = bindings_of(r, u, namespace);
     rest_on_absence(r, u->basis, namespace);
     while (bindings_next(&b)) {
         const struct role role = role_of(r, &b.binding);

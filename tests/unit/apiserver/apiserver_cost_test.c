@@ -204,11 +204,49 @@ static void test_json_patch(void **state)
     client_release(&v);
 }
 
+/* Only the last subject of the binding is a group of the user. */
+static double review_cost(struct fixture *f, int n, const char *last_group, bool is_allowed)
+{
+    SCOPED_TEXT char *tail = mem_printf(",'%s']}}", last_group);
+    SCOPED(buf_release) struct buf text = {0};
+    struct client c = {.status = 0};
+    print_text(&(struct text){"{'spec':{'resourceAttributes':{'namespace':'default','verb':'get','resource':'pods'},"
+                              "'user':'u','groups':[",
+                              "'b%d'", tail},
+               n, &text);
+    const double began = cpu_ms();
+    client_send(f, &c, "POST /apis/authorization.k8s.io/v1/subjectaccessreviews", NULL, NULL, buf_slice(&text));
+    const double took = cpu_ms() - began;
+    assert_non_null(strstr(c.answer.data, is_allowed ? "\"allowed\":true" : "\"allowed\":false"));
+    client_release(&c);
+    return took;
+}
+
+static void many_groups_do_not_multiply_with_many_subjects(void **state)
+{
+    struct fixture *f = *state;
+    SCOPED(buf_release) struct buf text = {0};
+    const double alone = review_cost(f, MANY, "a0", false);
+    print_text(&(struct text){"{'metadata':{'name':'b'},'roleRef':{'kind':'ClusterRole','name':'cluster-admin'},"
+                              "'subjects':[",
+                              "{'kind':'Group','name':'a%d'}", "]}"},
+               MANY, &text);
+    assert_int_equal(
+        ask(f, "POST /apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings", text.data, NULL, NULL), 201);
+    direct_run_ms(&f->d, 100);
+
+    (void)review_cost(f, MANY, "a", false); /* it parses the binding */
+    const double beside = review_cost(f, MANY, "a0", true);
+    if (beside > 10 * alone)
+        fail_msg("%.1f ms without the binding, %.1f ms with it", alone, beside);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_size),
         cmocka_unit_test(test_protobuf_map),
+        cmocka_unit_test_setup_teardown(many_groups_do_not_multiply_with_many_subjects, setup, teardown),
         cmocka_unit_test_setup_teardown(test_json_patch, setup, teardown),
     };
     return RUN_TESTS(tests);
