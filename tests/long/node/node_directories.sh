@@ -115,7 +115,7 @@ for propagation in private shared; do # the latter is what systemd sets
     pod user "nodeName: solo, volumes: [{name: v, hostPath: {path: $volume-2}}]" "volumeMounts: [{name: v, mountPath: /v}]" true
     expect "a pod sees what is mounted on the machine" "^more$" "$(kubectl exec user -- cat /v/file)"
     mount --mkdir --rbind /var/lib/mine /var/lib/kubelet/plugins/driver/peer || fail "a peer, as a driver leaves it"
-    keelson down >/dev/null || fail "down"
+    keelson down --yes >/dev/null || fail "down"
     expect "a local volume outlives the cluster" "^local$" "$(cat "$work/volumes/survivor/file")"
     [ "$(machine)" = "$untouched" ] || fail "left on the machine: $(machine)"
     for disk in "${disks[@]}"; do umount "$disk" || fail "the administrator's disk at $disk is gone"; done
