@@ -73,10 +73,11 @@ static struct host_tenant *recorded_tenant(const struct reading *r, struct slice
 
 /* --- lines --- */
 
+/* A host with a leading dot would be printed with a star, and then need not be a host. */
 static bool is_claim(const struct slice words[WORDS_MAX])
 {
     return model_is_host(words[0]) && nginx_is_among(words[1], "serves routes listens secures") &&
-           model_is_host(words[2]);
+           model_is_host(words[2]) && words[2].data[0] != '.';
 }
 
 static bool is_remark(struct slice word) { return word.size == 0 || word.data[0] == '#'; }
@@ -141,11 +142,7 @@ static void read_record(struct reading *r)
 
 /* --- the queue of 1.2.0 --- */
 
-bool host_record_is_queue(const struct json *data)
-{
-    return json_get(data, QUEUE_KEY) != NULL ||
-           (json_get(data, CLAIMS_KEY) != NULL && json_get(data, NAMESPACES_KEY) == NULL);
-}
+bool host_record_is_queue(const struct json *data) { return json_get(data, QUEUE_KEY) != NULL; }
 
 static struct slice line_of(struct arena *arena, const struct host_claim *c)
 {

@@ -313,6 +313,7 @@ static void a_bad_line_releases_nothing(UNUSED void **state)
                                         "Owner serves " HOST,
                                         "owner serves A.b.test",
                                         "owner serves",
+                                        "owner serves .",
                                         "owner " HOST,
                                         "owner serves https://" HOST,
                                         "owner serves c.test " HOST,
@@ -341,6 +342,19 @@ static void a_mistyped_namespace_releases_nothing(UNUSED void **state)
     settle();
     assert_false(serves_ingress("stranger", HOST));
     assert_problem("Taken", "by the line \"onwer serves " HOST "\"");
+}
+
+static void a_record_of_only_claims_is_no_queue(UNUSED void **state)
+{
+    put(INPUT_CLAIMS, CLAIMS_NAMESPACE, INGRESS_CLAIMS_NAME, "", "data: {claims: 'owner serve " HOST "'}");
+    settle();
+    assert_false(serves_ingress("stranger", HOST));
+    assert_problem("Invalid", "owner serve " HOST);
+
+    edit_claims("onwer serves " HOST);
+    confirm_absences();
+    settle();
+    assert_slice_equal(stored_text("claims"), "onwer serves " HOST "\n");
 }
 
 static void no_tenant_causes_a_bad_line(UNUSED void **state)
@@ -678,13 +692,13 @@ static void take_step(struct prng *prng)
         discard(INPUT_CLAIMS, CLAIMS_NAMESPACE, INGRESS_CLAIMS_NAME);
 }
 
+static uint64_t first_seed(void) { return getenv("SEED") == NULL ? 1 : strtoull(getenv("SEED"), NULL, 10); }
+static uint64_t seed_count(void) { return getenv("SEEDS") == NULL ? 100 : strtoull(getenv("SEEDS"), NULL, 10); }
+
 /* Several steps can pass before a write succeeds. Meanwhile no host gets an owner. */
 static void random_histories(void **state)
 {
-    const uint64_t first = getenv("SEED") == NULL ? 1 : strtoull(getenv("SEED"), NULL, 10);
-    const uint64_t count = getenv("SEEDS") == NULL ? 100 : strtoull(getenv("SEEDS"), NULL, 10);
-
-    for (uint64_t seed = first; seed < first + count; seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + seed_count(); seed++) {
         struct prng prng;
         prng_seed(&prng, seed);
         begin(state);
@@ -709,6 +723,108 @@ static void random_histories(void **state)
     }
 }
 
+/* --- any text where a tenant can name a host --- */
+
+/* It is the inside of a JSON string. A quarter of the texts are near the limit of a name's length. */
+static char *random_name(struct prng *prng)
+{
+    static const char *const parts[] = {".", ".", "*.", "*.", "a",   "b.test", "www.", "*",       "-",      "A",
+                                        " ", ",", "#",  "/",  "\\n", "\\t",    "\\r",  "\\u0000", "\\u00e9"};
+    const size_t choices = prng_next(prng) % 2 == 0 ? 7 : ARRAY_LEN(parts);
+    SCOPED(buf_release) struct buf name = {};
+
+    for (uint64_t left = 1 + prng_next(prng) % 3; left > 0; left--)
+        buf_append_str(&name, parts[prng_next(prng) % choices]);
+    for (uint64_t size = prng_next(prng) % 4 == 0 ? 249 + prng_next(prng) % 7 : 0; name.size < size;)
+        buf_append_char(&name, 'a');
+    return mem_slice_dup(buf_slice(&name));
+}
+
+static void put_random_name(struct prng *prng)
+{
+    static const struct {
+        enum input_kind kind;
+        const char *annotation, *spec; /* ? is the name, ~ is a namespace, and ' is a double quote */
+    } places[] = {
+        {INPUT_INGRESSES, "'" NGINX_PREFIX "server-alias': '?'", "'ingressClassName': 'x'"},
+        {INPUT_INGRESSES, "'" NGINX_PREFIX "from-to-www-redirect': 'true'",
+         "'ingressClassName': 'x', 'rules': [{'host': '?'}]"},
+        {INPUT_INGRESSES, "", "'ingressClassName': 'x', 'tls': [{'hosts': ['?']}]"},
+        {INPUT_HTTP_ROUTES, "", "'rules': [{}], 'hostnames': ['?'], 'parentRefs': [{'namespace': '~', 'name': 'g'}]"},
+        {INPUT_HTTP_ROUTES, "", "'rules': [{}], 'parentRefs': [{'namespace': '~', 'name': 'g'}]"},
+        {INPUT_HTTP_ROUTES, "", "'hostnames': ['b.test'], 'parentRefs': [{'namespace': '?', 'name': 'g'}]"},
+        {INPUT_GATEWAYS, "",
+         "'gatewayClassName': 'x', 'listeners': [{'name': 'l', 'port': 80, 'protocol': 'HTTP', 'hostname': '?',"
+         " 'allowedRoutes': {'namespaces': {'from': 'All'}}}]"},
+    };
+    auto const place = places[prng_next(prng) % ARRAY_LEN(places)];
+    SCOPED(buf_release) struct buf json = {};
+    SCOPED_TEXT char *name = random_name(prng);
+    SCOPED_TEXT char *form =
+        mem_printf("{'metadata': {'namespace': '~', 'name': 'g', 'annotations': {%s}}, 'spec': {%s}}", place.annotation,
+                   place.spec);
+
+    for (const char *c = form; *c != '\0'; c++)
+        if (*c == '?' || *c == '~')
+            buf_append_str(&json, *c == '?' ? name : namespaces[prng_next(prng) % TENANTS]);
+        else
+            buf_append_char(&json, *c == '\'' ? '"' : *c);
+    renew_pass();
+    put_json(place.kind, buf_slice(&json));
+}
+
+static char *owners_text(const struct host_owners *o)
+{
+    SCOPED(buf_release) struct buf text = {};
+    LIST_FOR_EACH(at, &o->lines)
+    {
+        const struct host_owner *line = container_of(at, struct host_owner, link);
+        const struct slice gateway = line->gateway == NULL ? SLICE("") : line->gateway->name;
+        buf_printf(&text, "%.*s %.*s %.*s %.*s\n", SLICE_ARGS(line->tenant->name), SLICE_ARGS(line->tenant->uid),
+                   SLICE_ARGS(line->key), SLICE_ARGS(gateway));
+    }
+    return mem_slice_dup(buf_slice(&text));
+}
+
+/* The reader has no Ingress or route, so it knows only what the text says. */
+static void write_and_read_back(uint64_t seed)
+{
+    SCOPED_TEXT char *printed = owners_text(&p.owners);
+    write_record();
+
+    const struct json *data = json_get(stored_record(), "data");
+    SCOPED(host_owners_release) struct host_owners reader;
+    host_owners_init(&reader, &p.snapshot.objects[INPUT_NAMESPACES]);
+    host_record_settle(&(struct host_record){.data = data}, &reader);
+
+    SCOPED_TEXT char *read = owners_text(&reader);
+    if (!host_record_is_usable(data) || strcmp(printed, read) != 0)
+        fail_msg("SEED=%llu: the owners\n%sare read back as\n%s", (unsigned long long)seed, printed, read);
+}
+
+static void every_record_is_read_back(void **state)
+{
+    for (uint64_t seed = first_seed(); seed < first_seed() + seed_count(); seed++) {
+        struct prng prng;
+        prng_seed(&prng, seed);
+        begin(state);
+        put_gateway("infra", "");
+        put_route("owner", HOST, "infra");
+        settle();
+
+        for (int step = 0; step < 20; step++) {
+            put_random_name(&prng);
+            run();
+            for (int passes = 0; p.claims_record != NULL; passes++) {
+                assert_true(passes < PASSES_MAX);
+                write_and_read_back(seed);
+                run();
+            }
+        }
+        end(state);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -718,6 +834,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_administrator_gives_a_host_away, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(a_bad_line_releases_nothing, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(a_mistyped_namespace_releases_nothing, begin_with_a_rival, end),
+        cmocka_unit_test_setup_teardown(a_record_of_only_claims_is_no_queue, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(no_tenant_causes_a_bad_line, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(a_deleted_record_is_written_again, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(a_host_is_not_served_before_its_line, begin_with_a_rival, end),
@@ -730,6 +847,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_queue_keeps_the_neighbours_of_a_detached_route, begin, end),
         cmocka_unit_test_setup_teardown(the_first_record_waits_for_all_routes, begin, end),
         cmocka_unit_test(random_histories),
+        cmocka_unit_test(every_record_is_read_back),
     };
     return RUN_TESTS(tests);
 }
