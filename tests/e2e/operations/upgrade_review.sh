@@ -76,8 +76,10 @@ kubectl create configmap global --from-literal block-cidrs=192.0.2.0/24 >/dev/nu
 out=$(keelson upgrade --dry-run 2>&1) || fail "the dry run without ingress.nginx: $out"
 create '{apiVersion: networking.k8s.io/v1, kind: IngressClass, spec: {controller: k8s.io/ingress-nginx},
     metadata: {name: nginx, annotations: {keelson.io/serve: "true"}}}' >/dev/null || fail "the class"
+kubectl create configmap global -n kube-system --from-literal server-snippet=x >/dev/null || fail "a second ConfigMap"
 is_refused "block-cidrs in the ConfigMap default/global "
-kubectl delete configmap global >/dev/null || fail "delete the ConfigMap"
+expect "a ConfigMap behind an unrelated one" "server-snippet in the ConfigMap kube-system/global " "$out"
+kubectl delete configmaps -A --field-selector metadata.name=global >/dev/null || fail "delete the ConfigMaps"
 
 step "with the record of an older cluster, the dry run names what would break"
 rsctl put /registry/release '{"minor":36,"created":0,"imported":32}' >/dev/null || fail "rsctl put"

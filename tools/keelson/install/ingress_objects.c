@@ -15,23 +15,34 @@ static const unsigned char gateway_definitions[] = {
 };
 
 /* The ConfigMap's name is configurable, so it is known by its keys. */
-static int refuse_guard(UNUSED void *arg, const struct json *map, struct err *reterr)
+static int print_guards(void *out, const struct json *map, UNUSED struct err *reterr)
 {
     for (struct json_iterator i = json_iterate(json_get(map, "data")); json_next(&i);)
         if (nginx_is_global_guard(i.key, json_string(i.value)))
-            return err_set(
-                reterr, ERR_CONFLICT,
-                "%.*s in the ConfigMap %.*s/%.*s may restrict access to all Ingresses, and keelson would not "
-                "enforce it. Annotate each Ingress instead, and remove that key",
-                SLICE_ARGS(i.key), SLICE_ARGS(json_string_at(map, "metadata.namespace")),
-                SLICE_ARGS(json_string_at(map, "metadata.name")));
+            buf_printf(out,
+                       "the class nginx: %.*s in the ConfigMap %.*s/%.*s may restrict access to all Ingresses, and "
+                       "keelson would not enforce it. Annotate each Ingress instead, and remove that key\n",
+                       SLICE_ARGS(i.key), SLICE_ARGS(json_string_at(map, "metadata.namespace")),
+                       SLICE_ARGS(json_string_at(map, "metadata.name")));
     return 0;
+}
+
+int nginx_print_global_guards(struct api *a, struct buf *out, struct err *reterr)
+{
+    const int rv = api_each(a, "/api/v1/configmaps?limit=20", print_guards, out, reterr);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "the class nginx");
 }
 
 int nginx_refuse_global_guards(struct api *a, struct err *reterr)
 {
-    const int rv = api_each(a, "/api/v1/configmaps?limit=20", refuse_guard, NULL, reterr);
-    return rv == 0 ? 0 : err_wrap(reterr, rv, "the class nginx");
+    SCOPED(buf_release) struct buf lines = {};
+    const int rv = nginx_print_global_guards(a, &lines, reterr);
+    if (rv != 0 || lines.size == 0)
+        return rv;
+
+    struct slice rest = buf_slice(&lines);
+    const struct slice first = slice_cut(&rest, '\n');
+    return err_set(reterr, ERR_CONFLICT, "%.*s", SLICE_ARGS(first));
 }
 
 /* An existing class keeps its controller, which cannot be changed. */

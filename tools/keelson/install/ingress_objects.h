@@ -7,6 +7,7 @@
 #include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/plan.h"
 
+int nginx_print_global_guards(struct api *a, struct buf *out, struct err *reterr); /* a line for each */
 int nginx_refuse_global_guards(struct api *a, struct err *reterr); /* ERR_CONFLICT: a ConfigMap has one */
 
 /* `served_nginx`: the setting was on before. CRDs are never removed, because their objects would go with them. */

@@ -102,16 +102,15 @@ static int find_shared_hosts(struct api *api, const struct json *classes, struct
 
 /* --- the class nginx --- */
 
-/* The ingress would close Ingresses for it, or miss it in a namespace that the class does not name. */
-static void find_global_guard(struct api *api, const struct json *classes, struct buf *out)
+/* The ingress would close Ingresses for them, or miss them in a namespace that the class does not name. All are
+ * listed, because an unrelated one is a reason for --force. */
+static int find_global_guards(struct api *api, const struct json *classes, struct buf *out, struct err *reterr)
 {
-    struct err why;
     bool is_served = false;
     for (struct json_iterator i = json_iterate(classes); json_next(&i);)
         is_served |= model_is_nginx_class(i.value);
 
-    if (is_served && nginx_refuse_global_guards(api, &why) != 0)
-        buf_printf(out, "%s\n", why.message);
+    return is_served ? nginx_print_global_guards(api, out, reterr) : 0;
 }
 
 /* --- egress policies --- */
@@ -229,9 +228,10 @@ int review_defaults(const struct cluster *c, const struct config *chosen, struct
         rv = find_shared_hosts(api, classes, out, reterr);
     if (rv == 0)
         rv = review_unchosen(c, chosen, &unchosen, reterr);
+    if (rv == 0)
+        rv = find_global_guards(api, classes, out, reterr);
     if (rv != 0)
         return rv;
-    find_global_guard(api, classes, out);
 
     const bool may_cover = !c->disable_network_policy && list_has(unchosen.data, SLICE("policiesCoverNode")),
                may_copy = c->backup_command[0] != '\0' && list_has(unchosen.data, SLICE("archive.copy"));
