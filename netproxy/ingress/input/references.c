@@ -169,7 +169,8 @@ static struct watch *watch_new(struct references *r, enum reference_kind kind, s
 {
     struct watch *w = NEW(struct watch);
     *w = (struct watch){.all = r, .kind = kind, .is_pending = true};
-    if (!fair_take(&r->pool, namespace, FAIR_HALF, &w->claim)) {
+    const bool is_single = kind != REFERENCE_NGINX_GLOBALS; /* those take no share: a whole class needs them */
+    if (is_single && !fair_take(&r->pool, namespace, FAIR_HALF, &w->claim)) {
         mem_free(w);
         return NULL;
     }
@@ -178,7 +179,6 @@ static struct watch *watch_new(struct references *r, enum reference_kind kind, s
     w->key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
     w->path = kube_path("/api/v1/namespaces/%.*s/%s", SLICE_ARGS(namespace),
                         kind == REFERENCE_SECRET ? "secrets" : "configmaps");
-    const bool is_single = kind != REFERENCE_NGINX_GLOBALS;
     w->selector = is_single ? mem_printf("metadata.name=%.*s", SLICE_ARGS(name)) : NULL;
     w->informer =
         informer_new(r->client, &(struct informer_options){.path = w->path,
