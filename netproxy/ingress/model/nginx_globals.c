@@ -19,10 +19,17 @@ static struct slice release_of(const struct json *object)
     return json_string(json_get(json_at(object, "metadata.labels"), "app.kubernetes.io/instance"));
 }
 
-/* A namespace may have one release for public hosts and one for internal hosts. */
-static bool is_of_other_release(const struct json *map, const struct json *class)
+/* A namespace may have one release for public hosts and one for internal hosts. Different labels alone do not show
+ * that, because a class can be managed apart from its release. */
+static bool is_of_other_class(const struct model_input *in, const struct json *map, const struct json *class)
 {
-    return release_of(map).size > 0 && release_of(class).size > 0 && !slice_equal(release_of(map), release_of(class));
+    if (release_of(map).size == 0 || release_of(class).size == 0 || slice_equal(release_of(map), release_of(class)))
+        return false;
+
+    for (size_t i = 0; i < in->class_count; i++)
+        if (slice_equal(release_of(map), release_of(in->classes[i])))
+            return true;
+    return false;
 }
 
 static bool has(const struct annotated *a, const char *name) { return annotation(a, name).size > 0; }
@@ -81,6 +88,6 @@ void nginx_close_for_globals(struct work *w, struct annotated *a, const struct j
     }
 
     for (struct json_iterator i = json_iterate(maps.data); json_next(&i);)
-        if (!is_of_other_release(i.value, class))
+        if (!is_of_other_class(w->in, i.value, class))
             close_for_map(w, a, i.value);
 }

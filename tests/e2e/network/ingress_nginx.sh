@@ -78,6 +78,12 @@ set_guards ingress-nginx 'internal, labels: {app.kubernetes.io/instance: interna
     'global-auth-url: "http://login.test"'
 until_output 20 "a ConfigMap with another name" '^403 403 301 301$' statuses
 kubectl label ingressclass nginx app.kubernetes.io/instance=public >/dev/null || fail "the class's release"
+set_guards ingress-nginx 'internal, labels: {app.kubernetes.io/instance: internal}' \
+    'whitelist-source-range: 198.51.100.0/24'
+until_output 20 "a class that is managed apart from its release" '^403 301 403 301$' statuses
+kubectl create -f - >/dev/null <<<'---
+{apiVersion: networking.k8s.io/v1, kind: IngressClass, spec: {controller: k8s.io/internal},
+    metadata: {name: internal, labels: {app.kubernetes.io/instance: internal}}}' || fail "the other release's class"
 until_output 20 "that of another release" '^301 301 301 301$' statuses
 set_guards kube-system edge-ingress-nginx-controller 'global-auth-url: "http://login.test"'
 kubectl patch ingressclass nginx -p '{"metadata": {"labels": {"app.kubernetes.io/instance": "edge"},
