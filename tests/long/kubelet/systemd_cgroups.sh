@@ -109,5 +109,5 @@ helpers+=("$!")
 until_output 30 "the Node says so" 'the container runtime has no handler "absent"' kubectl get node solo -o 'jsonpath={.status.conditions[*].message}'
 kill "$!" 2>/dev/null
 wait "$!"
-keelson down >/dev/null || fail "down"
+keelson down --yes >/dev/null || fail "down"
 refuse_output "slices after keelson down" keelson slices
