@@ -163,7 +163,8 @@ spoken() { # protocol, path: the printable part of what comes after the handshak
         printf 'Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n'
         printf 'Sec-WebSocket-Protocol: %s\r\n\r\n' "$1"
         read -rt 3 <> <(:); } | # the server closes before that
-        openssl s_client -quiet -connect "${server#https://}" -cert "$work/me.crt" -key "$work/me.key" 2>/dev/null | tr -c '[:print:]\n' '.'
+        openssl s_client -quiet -connect "${server#https://}" -cert "$work/me.crt" -key "$work/me.key" 2>/dev/null |
+        stdbuf -oL tr -c '[:print:]\n' '.'
 }
 expect "channel.k8s.io" "hi$" "$(spoken channel.k8s.io)"
 expect "channel.k8s.io: status as words" "\\.command terminated with non-zero exit code: exit status 4" "$(spoken channel.k8s.io)"
