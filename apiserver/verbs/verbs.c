@@ -200,13 +200,16 @@ UNUSED static bool has_defaults(struct json_doc *d, const struct type *t, const 
     return json_equal(filled, o);
 }
 
-/* What our own plugins add to a pod comes with its defaults. */
+/* What our own plugins add to a pod comes with its defaults, except for the request that follows from a limit. */
 static int admit(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old,
                  struct failure *f)
 {
     const int code = admission_change(&(struct admission){v, d, o, old}, f);
-    ASSERT_SLOW(code != 0 || old != NULL || !v->kind->create_needs_account || has_defaults(d, v->kind->type, o));
-    return code;
+    if (code != 0 || old != NULL || !v->kind->create_needs_account)
+        return code;
+    v->kind->type->fill(d, o);
+    ASSERT_SLOW(has_defaults(d, v->kind->type, o));
+    return 0;
 }
 
 /* What the server fills in comes after mutating admission, which may set the name, and has no manager. */
