@@ -15,9 +15,9 @@ bin=${KEELSON_BIN:-$PWD/build/release/bin}
 . tests/support/script.bash
 make_work "${TMPDIR:-/tmp}/keelson-differential"
 servers=()
-keelson_tls=() # flags by which a test makes the keelson apiserver serve TLS
+keelson_tls=()                                           # flags by which a test makes the keelson apiserver serve TLS
 at_exit '{ kill -9 "${servers[@]}"; wait; } 2>/dev/null' # without its etcd, kube-apiserver takes minutes to stop
-server() { # name, command…
+server() {                                               # name, command…
     "${@:2}" >"$work/$1.log" 2>&1 &
     servers+=($!)
 }

@@ -4,9 +4,10 @@
 
 #include "apiserver/fields/kind.h"
 
-extern const struct kind kind_certificatesigningrequest, kind_clusterrole, kind_clusterrolebinding, kind_clustertrustbundle,
-    kind_localsubjectaccessreview, kind_podcertificaterequest, kind_role, kind_rolebinding, kind_selfsubjectaccessreview, kind_selfsubjectreview,
-    kind_selfsubjectrulesreview, kind_serviceaccount, kind_subjectaccessreview, kind_tokenrequest, kind_tokenreview;
+extern const struct kind kind_certificatesigningrequest, kind_clusterrole, kind_clusterrolebinding,
+    kind_clustertrustbundle, kind_localsubjectaccessreview, kind_podcertificaterequest, kind_role, kind_rolebinding,
+    kind_selfsubjectaccessreview, kind_selfsubjectreview, kind_selfsubjectrulesreview, kind_serviceaccount,
+    kind_subjectaccessreview, kind_tokenrequest, kind_tokenreview;
 
 /* access_types.c */
 extern const struct type type_resource_attributes, type_non_resource_attributes, type_subject_access_review_status,

@@ -5,8 +5,9 @@
 #include "apiserver/fields/kind.h"
 
 extern const struct kind kind_apiservice, kind_customresourcedefinition, kind_flowschema, kind_mutatingadmissionpolicy,
-    kind_mutatingadmissionpolicybinding, kind_mutatingwebhookconfiguration, kind_prioritylevelconfiguration, kind_storageversionmigration,
-    kind_validatingadmissionpolicy, kind_validatingadmissionpolicybinding, kind_validatingwebhookconfiguration;
+    kind_mutatingadmissionpolicybinding, kind_mutatingwebhookconfiguration, kind_prioritylevelconfiguration,
+    kind_storageversionmigration, kind_validatingadmissionpolicy, kind_validatingadmissionpolicybinding,
+    kind_validatingwebhookconfiguration;
 
 /* jsonschema_types.c */
 extern const struct type type_json_schema_props;

@@ -4,6 +4,7 @@
 
 #include "apiserver/fields/kind.h"
 
-extern const struct kind kind_deviceclass, kind_devicetaintrule, kind_resourceclaim, kind_resourceclaimtemplate, kind_resourceslice;
+extern const struct kind kind_deviceclass, kind_devicetaintrule, kind_resourceclaim, kind_resourceclaimtemplate,
+    kind_resourceslice;
 
 #endif

@@ -11,10 +11,10 @@
 #define DEVICE_CONFIGS_MAX 32
 
 extern const struct type type_resource_claim_spec, type_device_selector, type_device_configuration,
-    type_device_toleration;                             /* request_types.c */
-extern const struct type type_resource_claim_status;    /* allocation_types.c */
+    type_device_toleration;                                                /* request_types.c */
+extern const struct type type_resource_claim_status;                       /* allocation_types.c */
 extern const struct type type_device, type_device_taint, type_counter_set; /* device_types.c */
-extern const struct type type_device_capacity;          /* capacity_types.c */
+extern const struct type type_device_capacity;                             /* capacity_types.c */
 
 /* device_rules.c. The rules of single values take NULL as "". */
 extern const char *const device_taint_effects[];
