@@ -57,12 +57,13 @@ int64_t drivers_limit(const struct drivers *s, const char *node, struct slice dr
     return (int64_t)(uintptr_t)map_get(&s->limits, slice_str(key)) - 1;
 }
 
-bool drivers_miss(const struct drivers *s, const char *node, struct slice driver)
+const char *drivers_miss(const struct drivers *s, const char *node, struct slice driver)
 {
-    if (map_get(&s->required, driver) == NULL)
-        return false;
+    const char *reason = map_get(&s->required, driver);
+    if (reason == NULL)
+        return NULL;
     SCOPED_TEXT char *key = limit_key(slice_str(node), driver);
-    return map_get(&s->installed, slice_str(key)) == NULL;
+    return map_get(&s->installed, slice_str(key)) == NULL ? reason : NULL;
 }
 
 static void volumes_free(struct map *volumes)
@@ -102,11 +103,11 @@ void drivers_driver_changed(struct drivers *s, const struct object *old, const s
     const struct slice name = (new != NULL ? new : old)->name;
     const struct json *spec = new == NULL ? NULL : json_get(object_tree(new, d), "spec");
     (void)map_remove(&s->tracking, name);
-    (void)map_remove(&s->required, name);
+    mem_free(map_remove(&s->required, name));
     if (json_bool_at(spec, "storageCapacity", false))
         (void)map_put(&s->tracking, name, s);
     if (json_bool_at(spec, "preventPodSchedulingIfMissing", false))
-        (void)map_put(&s->required, name, s);
+        (void)map_put(&s->required, name, mem_printf("%.*s CSI driver is not installed on the node", SLICE_ARGS(name)));
 }
 
 bool drivers_track_capacity(const struct drivers *s, struct slice driver)
@@ -203,6 +204,6 @@ void drivers_release(struct drivers *s)
     map_release(&s->tracking);
     map_release(&s->limits);
     map_release(&s->installed);
-    map_release(&s->required);
+    MAP_RELEASE_WITH(&s->required, mem_free);
     MAP_RELEASE_WITH(&s->attached, volumes_free);
 }

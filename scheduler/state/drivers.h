@@ -12,7 +12,7 @@
 struct drivers {
     struct map limits;     /* "node\ndriver" → its number of volumes plus one, as a pointer */
     struct map installed;  /* the set of "node\ndriver" */
-    struct map required;   /* names of the drivers with preventPodSchedulingIfMissing */
+    struct map required;   /* a driver with preventPodSchedulingIfMissing → the text for nodes without it */
     struct map attached;   /* node → a map that counts its VolumeAttachments by the name of their volume */
     struct map tracking;   /* names of the drivers that report their capacity */
     struct map capacities; /* key of a CSIStorageCapacity → struct capacity * */
@@ -29,8 +29,8 @@ void drivers_capacity_changed(struct drivers *s, const struct object *old, const
 
 int64_t drivers_limit(const struct drivers *s, const char *node, struct slice driver); /* -1: none */
 bool drivers_track_capacity(const struct drivers *s, struct slice driver);
-/* True if the node lacks the driver, and the driver wants its pods kept from such nodes. */
-bool drivers_miss(const struct drivers *s, const char *node, struct slice driver);
+/* NULL, unless the driver is required and the node lacks it. The text lasts until the driver changes. */
+const char *drivers_miss(const struct drivers *s, const char *node, struct slice driver);
 /* The free bytes where a volume of that class and size can be created for a node with these labels; -1: nowhere. */
 int64_t drivers_room(const struct drivers *s, struct slice class, const struct json *labels, int64_t bytes);
 

@@ -79,29 +79,25 @@ static bool is_within_all(const struct cycle *c, const struct node_info *node)
     return within;
 }
 
-/* Empty: none. */
-static struct slice missing_driver(const struct cycle *c, const struct node_info *node)
+/* NULL: the node lacks none. */
+static const char *missing_driver(const struct cycle *c, const struct node_info *node)
 {
     const struct storage *s = &c->snapshot->storage;
-    for (size_t i = 0; i < c->pod->claim_count && s->drivers.required.size > 0; i++) {
-        const struct slice driver = driver_of(s, c->pod->claims[i].key);
-        if (drivers_miss(&s->drivers, node->name, driver))
-            return driver;
-    }
-    return (struct slice){};
+    const char *reason = NULL;
+    for (size_t i = 0; i < c->pod->claim_count && s->drivers.required.size > 0 && reason == NULL; i++)
+        reason = drivers_miss(&s->drivers, node->name, driver_of(s, c->pod->claims[i].key));
+    return reason;
 }
 
 static bool fits(struct cycle *c, void *, const struct node_info *node)
 {
-    return missing_driver(c, node).size == 0 && is_within_all(c, node);
+    return missing_driver(c, node) == NULL && is_within_all(c, node);
 }
 
 static size_t why(struct cycle *c, void *, const struct node_info *node, const char *ret[WHY_MAX])
 {
-    const struct slice driver = missing_driver(c, node);
-    ret[0] = driver.size == 0
-                 ? "node(s) exceed max volume count"
-                 : arena_printf(&c->memory, "%.*s CSI driver is not installed on the node", SLICE_ARGS(driver));
+    const char *missing = missing_driver(c, node);
+    ret[0] = missing != NULL ? missing : "node(s) exceed max volume count";
     return 1;
 }
 
