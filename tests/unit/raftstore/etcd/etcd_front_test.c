@@ -269,7 +269,10 @@ static void a_stream_takes_the_options_of_a_range(void **state UNUSED)
     assert_streamed('a', (struct streamed){.messages = 1, .revision = 41, .count = KEYS});
     assert_int_equal(stream(SLICE("\x0a\1x")), 0);
     assert_streamed('a', (struct streamed){.messages = 1, .revision = 41});
+}
 
+static void a_stream_refuses_other_options(void **state UNUSED)
+{
     assert_int_equal(stream(SLICE(ALL_KEYS "\x28\2")), UNIMPLEMENTED);       /* descending */
     assert_int_equal(stream(SLICE(ALL_KEYS "\x28\1\x30\3")), UNIMPLEMENTED); /* by modification */
     assert_int_equal(stream(SLICE(ALL_KEYS "\x68\1")), UNIMPLEMENTED);       /* a filter */
@@ -374,6 +377,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_burst_of_writes_is_applied_once, start, stop),
         cmocka_unit_test_setup_teardown(a_connection_that_stalls_in_its_first_bytes_is_closed, start, stop),
         cmocka_unit_test_setup_teardown(a_stream_takes_the_options_of_a_range, start, stop),
+        cmocka_unit_test_setup_teardown(a_stream_refuses_other_options, start, stop),
         cmocka_unit_test_setup_teardown(a_slow_stream_keeps_its_revision, start, stop),
         cmocka_unit_test_setup_teardown(a_stream_that_keeps_too_much_history_is_ended, start, stop),
         cmocka_unit_test_setup_teardown(a_stream_needs_its_permission_until_its_end, start, stop),

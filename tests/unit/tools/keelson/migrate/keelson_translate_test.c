@@ -141,7 +141,7 @@ static void flags_are_refused(void **state UNUSED)
 {
     static const struct example examples[] = {
         {.wanted = "refused it runs Kubernetes 1.31", .minor = 31},
-        {.wanted = "refused it runs Kubernetes 1.37", .minor = 37},
+        {.wanted = "refused it runs Kubernetes 1.38", .minor = 38},
         {.wanted = "refused kube-apiserver: keelson cannot honour", .variable = "{name: SSL_CERT_FILE, value: /a}"},
         {API("novel=1"), "refused kube-apiserver --novel"},
         {API("secure-port=443"), "refused kube-apiserver --secure-port"},
