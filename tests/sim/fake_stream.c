@@ -187,11 +187,17 @@ static void receive_nobody(struct stream_end *e, struct segment *g)
         post(other(e), SEGMENT_RESET, NULL, 0);
 }
 
+/* A test can have more clients than a partition can name. */
+static bool is_blocked(const struct sim *s, const struct sim_node *from, const struct sim_node *to)
+{
+    return from->index < SIM_HOSTS_MAX && to->index < SIM_HOSTS_MAX && s->net.blocked[from->index][to->index];
+}
+
 /* The head of the inbox. True: it was dealt with, look at the next. */
 static bool look(struct stream_end *e, struct segment *g)
 {
     struct sim *s = e->stream->sim;
-    bool cut = s->net.blocked[other(e)->host->index][e->host->index];
+    bool cut = is_blocked(s, other(e)->host, e->host);
     if (cut && s->now_us - g->sent_us > UNACKED_US) {
         inbox_clear(e);
         finish(other(e), ERR_TIMEOUT, "the other side takes nothing");
