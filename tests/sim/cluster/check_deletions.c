@@ -148,6 +148,17 @@ static bool is_unused_address(const struct record *address)
     return true;
 }
 
+static bool had_no_definition(const struct record *service)
+{
+    FOR_EACH(definition, "CustomResourceDefinition")
+    {
+        if (json_equal(json_at(definition->json, "spec.group"), json_at(service->json, "spec.group")) &&
+            definition->created_us < faults_cache_horizon())
+            return false;
+    }
+    return field_is(service->json, "spec.group", "example.com");
+}
+
 static bool is_apiserver_identity(const struct record *lease)
 {
     return strstr(lease->name, "apiserver-") == lease->name;
@@ -170,6 +181,7 @@ static const struct {
     {"EndpointSlice", has_controller},
     {"Endpoints", had_no_service},
     {"IPAddress", is_unused_address},
+    {"APIService", had_no_definition},
     {"Job", has_expired},
     {"Lease", is_apiserver_identity},
     {"Widget", loses_definition},
