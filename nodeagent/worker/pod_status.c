@@ -437,9 +437,12 @@ static void put_pod_resources(struct builder *b, struct json *status)
     const struct pod_requests requests = pod_requests_of(b->pod);
     const struct cgroup_limits limits = pod_cgroup_limits(b->pod);
     const struct amounts all = pod_amounts(&arena, json_get(b->pod->tree, "spec"), "requests", true);
-    const struct amounts own_requests = amounts_from_json(&arena, json_get(b->pod->wanted.tree, "requests"));
+    struct amounts own_requests = amounts_from_json(&arena, json_get(b->pod->wanted.tree, "requests"));
     const struct amounts own_limits = amounts_from_json(&arena, json_get(b->pod->wanted.tree, "limits"));
     const struct json *before = json_get(b->o->previous, "resources");
+    const struct quantity *memory = amounts_get(&all, SLICE("memory")); /* no cgroup has it, so a kubelet reports even 0 */
+    if (memory != NULL)
+        amounts_set(&own_requests, SLICE("memory"), *memory);
     put_amounts(b, status, "allocatedResources", &all, requests);
     put_amounts(b, resources, "requests", &own_requests, requests);
     put_amounts(b, resources, "limits", &own_limits, (struct pod_requests){limits.cpu_limit_milli, limits.memory_limit_bytes});

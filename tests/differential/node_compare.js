@@ -32,13 +32,7 @@ const missing = side => rowsOf(side).filter(row => result(side, row).stamp !== s
 
 // What has no defined order, or names a thing of one runtime. Key pattern, and the comparable form of the value.
 const sorted = (text, separator) => text.split(separator).sort().join(separator);
-const bytesOf = text =>
-  Number.parseInt(text.slice(1), 10) * { '': 1, k: 1e3, M: 1e6, G: 1e9, Ki: 2 ** 10, Mi: 2 ** 20, Gi: 2 ** 30 }[text.match(/[a-zA-Z]*(?="$)/)[0]];
 const canonical = [
-  // A kubelet takes a pod's own `resources` from its spec at first, and from its cgroup after the next sync.
-  [/^(second\.)?\w+\.resources\.limits\.memory$/, value => (bytesOf(value) > 2 ** 62 ? 'unlimited' : `${Math.floor(bytesOf(value) / 4096)} pages`)],
-  [/^(second\.)?\w+\.resources\.requests\./, value => (value === '"0"' ? undefined : value)],
-  [/^(second\.)?\w+\.resources\.\w+\.ephemeral-storage$/, () => undefined],
   [
     / self cgroup$/,
     value =>
@@ -89,16 +83,26 @@ function agree(key, real, ours) {
   return real === ours && !key.startsWith('timeout ');
 }
 
+const bytesOf = text =>
+  Number.parseInt(text.slice(1), 10) * { '': 1, k: 1e3, M: 1e6, G: 1e9, Ki: 2 ** 10, Mi: 2 ** 20, Gi: 2 ** 30 }[text.match(/[a-zA-Z]*(?="$)/)[0]];
+
+// A kubelet takes a pod's own `resources` from its spec, or from its cgroup while its copy of the pod is Running. The timing decides.
+function isOtherForm(key, real, ours) {
+  const [, status, amount] = key.match(/^((?:second\.)?\w+)\.resources\.(.*)/) ?? [];
+  if (!amount) return false;
+  const mayLackCgroup = /Succeeded|Failed/.test(real[`${status}.phase`]);
+  if (real[key] === undefined) return mayLackCgroup && ['requests.cpu', 'limits.cpu', 'limits.memory'].includes(amount);
+  if (ours[key] === undefined) return amount.endsWith('.ephemeral-storage') || (amount === 'requests.cpu' && real[key] === '"0"');
+  return amount === 'limits.memory' && bytesOf(real[key]) === Math.floor(bytesOf(ours[key]) / 4096) * 4096;
+}
+
 function differences(side, row) {
   const real = result('kubelet', row).facts,
     ours = result(side, row).facts;
   // If the pod ran on one side only, only a timeout adds to that.
   const matters = key => real['status.phase'] === ours['status.phase'] || key === 'status.phase' || key.startsWith('timeout ');
-  // For a pod that has just finished, a kubelet reads a cgroup that it may have removed already.
-  const isOfGoneCgroup = key =>
-    /^(second\.)?\w+\.resources\./.test(key) && ['"Succeeded"', '"Failed"'].includes(real[key.replace(/\.resources\..*/, '.phase')]);
   return [...new Set([...Object.keys(real), ...Object.keys(ours)])]
-    .filter(key => matters(key) && !isOfGoneCgroup(key))
+    .filter(key => matters(key) && !isOtherForm(key, real, ours))
     .map(key => [key, comparable(key, real[key]), comparable(key, ours[key])])
     .filter(([key, a, b]) => !(side === 'restarted' ? agreeAfterRestart(row, key, a, b) : agree(key, a, b)))
     .map(([field, a, b]) => ({ where: `${side} ${row.name}`, field, real: a, here: b }));

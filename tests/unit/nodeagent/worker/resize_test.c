@@ -291,6 +291,19 @@ static void the_pod_has_resources_of_its_own(void **state)
     pod_free(later);
 }
 
+static void a_request_of_no_memory_is_reported(void **state)
+{
+    (void)state;
+    struct pod *p = quoted_pod("u", "'spec':{'containers':[{'name':'a','resources':{'requests':{'memory':'0'}}}]}");
+    struct pod_observed_container container = {0};
+    struct pod_observed o = {.containers = &container};
+    struct json_doc *d = json_doc_new();
+    struct pod_status_options options = {.pod = p, .observed = &o, .host_ip = "1.2.3.4", .now_ms = 1, .accepted_ms = 1};
+    assert_prints(json_get(pod_status_build(&options, d), "resources"), "{\"requests\":{\"memory\":\"0\"}}");
+    json_doc_free(d);
+    pod_free(p);
+}
+
 /* Each of two pods wants 600m more, and there is room for one. */
 static void deferred_resizes_have_an_order(void **state)
 {
@@ -348,6 +361,7 @@ int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_pod_has_resources_of_its_own),
+        cmocka_unit_test(a_request_of_no_memory_is_reported),
         cmocka_unit_test(deferred_resizes_have_an_order),
         cmocka_unit_test(limited_swap_is_a_share_of_the_request),
         cmocka_unit_test(the_api_refuses_what_no_node_does),
