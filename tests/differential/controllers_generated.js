@@ -31,8 +31,7 @@ const workloads = {
   StatefulSet: pick => {
     const retention = () => ({ persistentVolumeClaimRetentionPolicy: { whenDeleted: pick('Retain', 'Delete'), whenScaled: pick('Retain', 'Delete') } });
     const podManagementPolicy = pick('OrderedReady', 'Parallel');
-    // keelson stores no default of it for a parallel set.
-    const maxUnavailable = podManagementPolicy === 'Parallel' ? pick(1, 1, 2, '50%') : pick(undefined, undefined, 2);
+    const maxUnavailable = podManagementPolicy === 'Parallel' ? pick(undefined, undefined, 2, '50%') : pick(undefined, undefined, 2);
     const claims = pick(true, false);
     // Without the hold, it is a race on both sides whether the controller sees the terminating claim, and warns.
     const disk = ['PersistentVolumeClaim', 'data-w-0'];

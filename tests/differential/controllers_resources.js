@@ -24,7 +24,7 @@ const parallel = (rollingUpdate, replicas = 4) =>
   s.workload('StatefulSet', {
     replicas,
     podManagementPolicy: 'Parallel',
-    updateStrategy: { type: 'RollingUpdate', rollingUpdate: { maxUnavailable: 1, ...rollingUpdate } },
+    updateStrategy: { type: 'RollingUpdate', rollingUpdate },
   });
 const budgetNamed = name => ({ ...s.budget({ minAvailable: 0 }), metadata: { name } });
 

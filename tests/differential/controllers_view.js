@@ -94,6 +94,7 @@ function differing(real, ours, path) {
 
 // What an entry needs to know to accept a difference only where it is known.
 const REMARKS = [
+  [/"podManagementPolicy":"Parallel"/, ' (Parallel)'],
   [/"type":"OnDelete"/, ' (OnDelete)'],
   [/"finalizers":\["foregroundDeletion"\]/, ' (foreground)'],
   [/"reason":"(MaxFailedIndexesExceeded|SuccessPolicy)"/, ' (ended early)'],
