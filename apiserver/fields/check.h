@@ -37,7 +37,7 @@ struct check {
     const struct json *pod_spec; /* that the walk is in, or was: containers and volumes are judged by it, too */
     const char *subresource;     /* that an update goes through; NULL: none */
     bool pod;                    /* it is a pod's own, not a template's */
-    bool custom;                 /* an object of somebody's own kind: its finalizers need no domain */
+    bool custom;                 /* the object is a custom resource */
 };
 
 void check_clear(struct check *c);

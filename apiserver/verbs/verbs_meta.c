@@ -4,6 +4,7 @@
 #include "common/kube/names.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/shared/types.h"
 #include "apiserver/verbs/verbs_parts.h"
 #include "common/env/clock.h"
 #include "common/mem.h"
@@ -31,6 +32,28 @@ static int generated_base_check(int (*rule)(struct slice, struct err *), struct 
     return code;
 }
 
+/* Kubernetes decides this by API group. It validates the metadata of an Event only in events.k8s.io. */
+static bool takes_any_finalizer(const struct kind *k)
+{
+    const char *const *groups = WORDS("admissionregistration.k8s.io", "apiextensions.k8s.io", "apiregistration.k8s.io",
+                                      "coordination.k8s.io", "node.k8s.io", "policy");
+    return k->type->rules != NULL || is_one_of(slice_str(k->group), groups) ||
+           (k->group[0] == '\0' && strcmp(k->name, "Event") == 0);
+}
+
+static void check_finalizer_domains(struct check *c, const struct json *o)
+{
+    for (struct json_iterator i = json_iterate(json_at(o, "metadata.finalizers")); json_next(&i);) {
+        const struct slice name = json_string(i.value);
+        const bool has_domain = text_has(name, "/") || text_has(name, "."); /* resources-finalizer.argocd.argoproj.io */
+        if (has_domain || is_one_of(name, WORDS("kubernetes", "orphan", "foregroundDeletion")))
+            continue;
+        const size_t mark = check_enter_item(c, "metadata.finalizers", i.position - 1);
+        check_fail(c, CHECK_INVALID, i.value, "name is neither a standard finalizer name nor is it fully qualified");
+        check_leave(c, mark);
+    }
+}
+
 void meta_check(const struct verb_facts *v, struct check *c, const struct json *o)
 {
     struct slice name = json_string_at(o, "metadata.name");
@@ -47,6 +70,8 @@ void meta_check(const struct verb_facts *v, struct check *c, const struct json *
         check_fail_at(c, "metadata.name", CHECK_REQUIRED, NULL, "name or generateName is required");
     else if (rule(name, &why) != 0)
         check_fail_at(c, "metadata.name", CHECK_INVALID, json_at(o, "metadata.name"), "%s", why.message);
+    if (!takes_any_finalizer(v->kind))
+        check_finalizer_domains(c, o);
 }
 
 int meta_namespace_agrees(const struct verb_facts *v, struct json_doc *d, struct json *o, struct failure *f)

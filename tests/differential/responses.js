@@ -13,18 +13,8 @@ function keyed(list, keyOf, contentOf = item => item) {
   return all;
 }
 
-// Kubernetes drops these disabled fields only after it has recorded their manager.
-const DISABLED = /^f:(evictionResponders|schedulingGroup|scheduling|podPreemptionPolicy|partitionTypeAttribute|skipNodeOperations)$/;
-
-/** @type {(spec: object) => object | undefined} */
-function withoutDisabled(spec) {
-  const kept = Object.entries(spec).filter(([name]) => !DISABLED.test(name));
-  return kept.length > 0 || Object.keys(spec).length === 0 ? Object.fromEntries(kept) : undefined;
-}
-
 function comparable(key, value) {
   if (drawn.has(key)) return undefined;
-  if (key === 'f:spec') return withoutDisabled(value);
   if (!Array.isArray(value) || value.length === 0) return value;
   if (key === 'managedFields' && value.every(e => e.fieldsV1 && Object.keys(e.fieldsV1).length === 0)) return undefined;
   if (key === 'managedFields')

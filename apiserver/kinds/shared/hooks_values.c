@@ -131,17 +131,11 @@ bool is_one_of(struct slice s, const char *const *allowed)
 
 void check_finalizers(struct check *c, const struct json *v)
 {
-    static const char *const standard[] = {"kubernetes", "orphan", "foregroundDeletion", NULL};
     bool orphan = false, foreground = false;
     struct json_iterator i = json_iterate(v);
     while (json_next(&i)) {
         struct slice name = json_string(i.value);
         check_qualified_name(c, name, name);
-        size_t mark = check_enter_index(c, i.position - 1);
-        bool domain = slice_find(name, '.') < name.size; /* resources-finalizer.argocd.argoproj.io */
-        if (!c->custom && slice_find(name, '/') == name.size && !domain && !is_one_of(name, standard))
-            check_fail(c, CHECK_INVALID, i.value, "name is neither a standard finalizer name nor is it fully qualified");
-        check_leave(c, mark);
         orphan |= slice_is(name, "orphan");
         foreground |= slice_is(name, "foregroundDeletion");
     }

@@ -7,6 +7,7 @@
 #define NS "/api/v1/namespaces/default"
 #define POD(more) "{'metadata':{'name':'p'},'spec':{'containers':[{'name':'c','image':'i:1'" more "}]}}"
 #define POD_WITH(more) "{'metadata':{'name':'p'},'spec':{" more ",'containers':[{'name':'c','image':'i:1'}]}}"
+#define KEPT(finalizer) "{'metadata':{'name':'k','finalizers':['" finalizer "']}}"
 #define SET(mount)                                                                                                     \
     "{'metadata':{'name':'s'},'spec':{'serviceName':'s','selector':{'matchLabels':{'a':'b'}},'template':{'metadata':{" \
     "'labels':{'a':'b'}},'spec':{'containers':[{'name':'c','image':'i:1','volumeMounts':[{'name':'" mount              \
@@ -23,6 +24,10 @@ static const struct {
     {"POST /apis/apps/v1/namespaces/default/statefulsets", SET("other"), 422,
      "volumeMounts[0].name: Not found: \\\"other\\\"", NULL},
     {"POST /apis/apps/v1/namespaces/default/deployments", SET("data"), 422, "volumeMounts[0].name: Not found", NULL},
+    {"POST /apis/coordination.k8s.io/v1/namespaces/default/leases", KEPT("keep"), 201, "'finalizers':['keep']", NULL},
+    {"POST /apis/policy/v1/namespaces/default/poddisruptionbudgets", KEPT("keep"), 201, "'finalizers':['keep']", NULL},
+    {"POST /apis/policy/v1/namespaces/default/poddisruptionbudgets", KEPT("a b"), 422, "name part must consist", NULL},
+    {"POST " NS "/serviceaccounts", KEPT("keep"), 422, "metadata.finalizers[0]: Invalid value", NULL},
     {"POST " NS "/secrets", "{'metadata':{'name':'s'},'data':{'a':'aGVs\\nbG8=\\r\\n'}}", 201, "'a':'aGVsbG8='", NULL},
     {"POST " NS "/configmaps", "{'metadata':{'name':'s'},'binaryData':{'a':'aGVs\\nbG8='}}", 201, "'a':'aGVsbG8='",
      NULL},
