@@ -23,6 +23,12 @@ int decode_failure(struct failure *f, const struct kind *k, const struct err *wh
                        k->name, why->message);
 }
 
+static void check_in_version(const struct verb_facts *v, struct check *c, const struct json *o)
+{
+    schema_check(c, v->kind->type, o);
+    meta_check_finalizers(v, c, o);
+}
+
 /* An object in another version of a built-in kind is defaulted and validated in that version, then converted. All later steps see the result. */
 static int as_stored(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old, struct failure *f)
 {
@@ -32,9 +38,9 @@ static int as_stored(const struct verb_facts *v, struct json_doc *d, struct json
         return 0;
     schema_default(d, v->kind->type, o);
     if (v->subresource == NULL)
-        schema_check(&f->check, v->kind->type, o);
+        check_in_version(v, &f->check, o);
     if (old != NULL && f->check.count > 0 && convert_from_stored(v->kind, d, old, &was, NULL) == 0)
-        schema_check(&before, v->kind->type, was);
+        check_in_version(v, &before, was);
     check_forgive(&f->check, &before); /* as in forgive_old */
     check_clear(&before);
     convert_to_stored(v->kind, d, o);

@@ -41,8 +41,10 @@ static bool takes_any_finalizer(const struct kind *k)
            (k->group[0] == '\0' && strcmp(k->name, "Event") == 0);
 }
 
-static void check_finalizer_domains(struct check *c, const struct json *o)
+void meta_check_finalizers(const struct verb_facts *v, struct check *c, const struct json *o)
 {
+    if (takes_any_finalizer(v->kind))
+        return;
     for (struct json_iterator i = json_iterate(json_at(o, "metadata.finalizers")); json_next(&i);) {
         const struct slice name = json_string(i.value);
         const bool has_domain = text_has(name, "/") || text_has(name, "."); /* resources-finalizer.argocd.argoproj.io */
@@ -70,8 +72,7 @@ void meta_check(const struct verb_facts *v, struct check *c, const struct json *
         check_fail_at(c, "metadata.name", CHECK_REQUIRED, NULL, "name or generateName is required");
     else if (rule(name, &why) != 0)
         check_fail_at(c, "metadata.name", CHECK_INVALID, json_at(o, "metadata.name"), "%s", why.message);
-    if (!takes_any_finalizer(v->kind))
-        check_finalizer_domains(c, o);
+    meta_check_finalizers(v, c, o);
 }
 
 int meta_namespace_agrees(const struct verb_facts *v, struct json_doc *d, struct json *o, struct failure *f)

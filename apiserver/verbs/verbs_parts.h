@@ -22,6 +22,7 @@ void meta_stamp_new(const struct verb_facts *v, struct json_doc *d, struct json 
 /* Of a changed one: what only the server writes stays as it was. */
 void meta_keep(struct json_doc *d, struct json *o, const struct json *old);
 void meta_check(const struct verb_facts *v, struct check *c, const struct json *o);
+void meta_check_finalizers(const struct verb_facts *v, struct check *c, const struct json *o); /* a part of meta_check */
 /* Removes owner references that equal an earlier one, with a warning. `late`: after a patch or mutating admission. */
 void meta_drop_repeated_owners(const struct verb_facts *v, struct json_doc *d, struct json *o, bool late);
 /* Deletions are asked for by DELETE. */
