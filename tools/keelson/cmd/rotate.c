@@ -398,16 +398,6 @@ static int may_finish(const struct rotation *e, bool force, struct err *reterr)
     return rv;
 }
 
-/* *ret is NULL if the object does not exist. */
-static int read_object(const struct rotation *e, const char *path, struct json_doc *d, struct json **ret,
-                       struct err *reterr)
-{
-    const int status = api_request(e->api, "GET", path, NULL, d, ret, reterr);
-    if (status != 200)
-        *ret = NULL;
-    return status == 404 ? 0 : api_result(status, reterr);
-}
-
 /* An object with another UID belongs to a later rotation, and stays. */
 static int drop(const struct rotation *e, const char *path, const struct json *judged, struct err *reterr)
 {
@@ -422,9 +412,9 @@ static int drop(const struct rotation *e, const char *path, const struct json *j
 
 static int check_renewed(struct rotation *e, struct err *reterr)
 {
-    int rv = read_object(e, ROTATION_SECRETS "/" ROTATION_NAME, e->judged, &e->secret, reterr);
+    int rv = api_get_optional(e->api, ROTATION_SECRETS "/" ROTATION_NAME, e->judged, &e->secret, reterr);
     if (rv == 0)
-        rv = read_object(e, ROTATION_MAPS "/" ROTATION_NAME, e->judged, &e->map, reterr);
+        rv = api_get_optional(e->api, ROTATION_MAPS "/" ROTATION_NAME, e->judged, &e->map, reterr);
     return rv == 0 ? may_finish(e, e->force, reterr) : rv;
 }
 
