@@ -152,10 +152,14 @@ static bool has_process_reserve(void)
     _exit(0);
 }
 
+/* Strict overcommit refuses the mapping. Any other shortage ends this process by a signal. */
 static bool has_memory_reserve(void)
 {
-    void *memory = mmap(NULL, RESERVE_MEMORY_BYTES, PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
-    return memory != MAP_FAILED && munmap(memory, RESERVE_MEMORY_BYTES) == 0;
+    void *memory = mmap(NULL, RESERVE_MEMORY_BYTES, PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (memory == MAP_FAILED)
+        return false;
+    explicit_bzero(memory, RESERVE_MEMORY_BYTES);
+    return munmap(memory, RESERVE_MEMORY_BYTES) == 0;
 }
 
 int host_trial_main(int argc, char **argv)

@@ -19,6 +19,15 @@ ready() {
 in_node() { nsenter -t "$(<"$node/mounts.pid")" -m "$@" || fail "$*"; }
 pod() { kubectl run "$1" --image keelson/demo:1 --overrides '{"spec": {"nodeName": "node-1"}}' >/dev/null; }
 
+step "a lack of memory or processes is a shortage"
+chmod 755 "$work" && install -d -o nobody "$work/reserves" && cp "$bin/nodeagent" "$work/" || fail "a user's directory"
+has_reserves() { setpriv --reuid nobody prlimit "$@" "$work/nodeagent" trial "$work/reserves"; } # limits
+has_reserves --nproc=1000 || fail "this machine has no reserves"
+for limit in --nproc=16 --data=$((15 << 20)); do
+    has_reserves "$limit"
+    expect "the exit code with $limit" '^1$' "$?"
+done
+
 step "keelson up names the runtime's error"
 echo "out of order" >"$work/refusal"
 out=$(keelson up --masters 1 --nodes 1 2>&1) && fail "keelson up succeeded: $out"
