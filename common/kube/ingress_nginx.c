@@ -430,23 +430,6 @@ bool nginx_ignores(struct slice key)
     return slice_has_prefix(key, SLICE("ingress.kubernetes.io/"));
 }
 
-bool nginx_is_global_guard(struct slice key, struct slice value)
-{
-    value = slice_trim(value);
-    if (value.size == 0 || slice_is(value, "false"))
-        return false;
-    if (slice_is(key, "enable-modsecurity"))
-        return nginx_is_true(value);
-    if (!slice_is(key, "whitelist-source-range"))
-        return nginx_is_among(key, "denylist-source-range global-auth-url block-cidrs block-user-agents block-referers "
-                                   "http-snippet server-snippet location-snippet");
-
-    for (struct slice range; (range = nginx_next_item(&value)).size > 0;)
-        if (slice_is(range, "0.0.0.0/0"))
-            return false;
-    return true;
-}
-
 struct json *nginx_values(struct json_doc *d, const struct json *ingress)
 {
     struct json *values = NULL;
@@ -468,4 +451,67 @@ bool nginx_path_is_regex(const struct json *values, struct slice path)
     const struct slice target = json_string(json_get(values, "rewrite-target"));
     return nginx_is_true(json_string(json_get(values, "use-regex"))) ||
            (target.size > 0 && !slice_equal(target, path.size == 0 ? SLICE("/") : path));
+}
+
+/* --- classes and their ConfigMaps --- */
+
+static struct slice annotation_of(const struct json *class, const char *key)
+{
+    return json_string(json_get(json_at(class, "metadata.annotations"), key));
+}
+
+bool nginx_is_served(const struct json *class)
+{
+    return slice_is(json_string_at(class, "spec.controller"), NGINX_CONTROLLER) &&
+           slice_is(annotation_of(class, NGINX_CLASS_ANNOTATION), "true");
+}
+
+struct slice nginx_named_map(const struct json *class)
+{
+    const struct slice value = slice_trim(annotation_of(class, NGINX_MAP_ANNOTATION));
+    struct slice name = value;
+    const struct slice namespace = slice_cut(&name, '/');
+    return slice_is(value, "none") || (consists_of(namespace, "-") && consists_of(name, "-.")) ? value : SLICE("");
+}
+
+bool nginx_may_configure(const struct json *map, const struct json *class)
+{
+    SCOPED_TEXT char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(json_string_at(map, "metadata.namespace")),
+                                       SLICE_ARGS(json_string_at(map, "metadata.name")));
+    const struct slice named = nginx_named_map(class);
+    return nginx_is_served(class) && (named.size == 0 || slice_is(named, key));
+}
+
+bool nginx_is_global_guard(struct slice key, struct slice value)
+{
+    value = slice_trim(value);
+    if (value.size == 0 || slice_is(value, "false"))
+        return false;
+    if (slice_is(key, "enable-modsecurity"))
+        return nginx_is_true(value);
+    if (!slice_is(key, "whitelist-source-range"))
+        return nginx_is_among(key, "denylist-source-range global-auth-url block-cidrs block-user-agents block-referers "
+                                   "http-snippet server-snippet location-snippet");
+
+    for (struct slice range; (range = nginx_next_item(&value)).size > 0;)
+        if (slice_is(range, "0.0.0.0/0"))
+            return false;
+    return true;
+}
+
+void nginx_print_guard(const struct json *map, struct slice key, const struct json *class, struct buf *out)
+{
+    buf_printf(out,
+               "%.*s in the ConfigMap %.*s/%.*s may restrict the class %.*s, and keelson would not enforce it: "
+               "annotate each Ingress instead, and remove that key. If the ConfigMap is unrelated, give the "
+               "IngressClass the annotation " NGINX_MAP_ANNOTATION " with NAMESPACE/NAME of ingress-nginx's, or none\n",
+               SLICE_ARGS(key), SLICE_ARGS(json_string_at(map, "metadata.namespace")),
+               SLICE_ARGS(json_string_at(map, "metadata.name")), SLICE_ARGS(json_string_at(class, "metadata.name")));
+}
+
+void nginx_print_guards(const struct json *map, const struct json *class, struct buf *out)
+{
+    for (struct json_iterator i = json_iterate(json_get(map, "data")); json_next(&i);)
+        if (nginx_is_global_guard(i.key, json_string(i.value)) && nginx_may_configure(map, class))
+            nginx_print_guard(map, i.key, class, out);
 }

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/verbs/admission/admission.h"
+#include "apiserver/verbs/admission/admission_nginx.h"
 #include "apiserver/verbs/admission/admission_policy.h"
 #include "common/mem.h"
 
@@ -65,6 +66,8 @@ int admission_validate(const struct admission *a, struct failure *f)
 {
     uint64_t on = running(a);
     int code = admission_reserved_name(a, f);
+    if (code == 0)
+        code = admission_nginx_guards(a, f);
     for (size_t i = 0; i < ARRAY_LEN(plugins) && code == 0; i++)
         if (plugins[i].validate != NULL && (on >> i & 1) != 0)
             code = plugins[i].validate(a, f);

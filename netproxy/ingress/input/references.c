@@ -8,7 +8,6 @@
 #include "common/encoding/base64.h"
 #include "common/fair_share.h"
 #include "common/kube/client/informer.h"
-#include "common/kube/ingress_nginx.h"
 #include "common/kube/path.h"
 #include "netproxy/ingress/model/model.h"
 
@@ -18,9 +17,7 @@
 struct referent {
     unsigned references;
     struct object *object; /* NULL: there is none */
-    bool is_unlisted;      /* so there may be one */
     struct buf authorities, revocations;
-    struct buf globals; /* for REFERENCE_NGINX_GLOBALS: a JSON array, or empty */
 };
 
 struct watch {
@@ -36,7 +33,7 @@ struct watch {
 struct references {
     struct kube_client *client;
     struct certificates *certificates;
-    struct map watches[REFERENCE_KINDS]; /* key → struct watch * */
+    struct map watches[REFERENCE_CONFIG_MAP + 1]; /* key → struct watch * */
     struct fair_pool pool;
     size_t pending, open;
     struct timer patience;
@@ -71,7 +68,6 @@ static void referent_unref(struct referent *one)
     object_unref(one->object);
     buf_release(&one->authorities);
     buf_release(&one->revocations);
-    buf_release(&one->globals);
     mem_free(one);
 }
 
@@ -98,41 +94,6 @@ static void object_changed(void *arg, UNUSED struct object *old, struct object *
     w->all->changed(w->all->arg);
 }
 
-static bool has_global_guard(const struct object *map)
-{
-    SCOPED_DOC struct json_doc *d = json_doc_new();
-    for (struct json_iterator i = json_iterate(map == NULL ? NULL : json_get(object_tree(map, d), "data"));
-         json_next(&i);)
-        if (nginx_is_global_guard(i.key, json_string(i.value)))
-            return true;
-    return false;
-}
-
-static void collect_globals(struct watch *w)
-{
-    struct map_entry *e;
-    referent_unref(w->now);
-    w->now = referent_new(NULL);
-
-    struct buf *out = &w->now->globals;
-    for (size_t at = 0; (e = map_next(informer_objects(w->informer), &at)) != NULL;) {
-        const struct object *map = e->value;
-        if (has_global_guard(map))
-            buf_printf(out, "%c%.*s", out->size == 0 ? '[' : ',', (int)map->json->size, (const char *)map->json->data);
-    }
-    if (out->size > 0)
-        buf_append_char(out, ']');
-}
-
-static void globals_changed(void *arg, struct object *old, struct object *new)
-{
-    struct watch *w = arg;
-    if (w->now->is_unlisted || (!has_global_guard(old) && !has_global_guard(new)))
-        return;
-    collect_globals(w);
-    w->all->changed(w->all->arg);
-}
-
 static void end_wait(struct watch *w)
 {
     w->all->pending -= w->is_pending;
@@ -142,12 +103,6 @@ static void end_wait(struct watch *w)
 static void synced(void *arg)
 {
     struct watch *w = arg;
-    if (w->kind == REFERENCE_NGINX_GLOBALS) {
-        collect_globals(w);
-    } else if (w->now->is_unlisted) { /* a pass may be reading it */
-        referent_unref(w->now);
-        w->now = referent_new(NULL);
-    }
     end_wait(w);
     w->all->changed(w->all->arg);
 }
@@ -169,24 +124,21 @@ static struct watch *watch_new(struct references *r, enum reference_kind kind, s
 {
     struct watch *w = NEW(struct watch);
     *w = (struct watch){.all = r, .kind = kind, .is_pending = true};
-    const bool is_single = kind != REFERENCE_NGINX_GLOBALS; /* those take no share: a whole class needs them */
-    if (is_single && !fair_take(&r->pool, namespace, FAIR_HALF, &w->claim)) {
+    if (!fair_take(&r->pool, namespace, FAIR_HALF, &w->claim)) {
         mem_free(w);
         return NULL;
     }
     w->now = referent_new(NULL);
-    w->now->is_unlisted = true;
     w->key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
     w->path = kube_path("/api/v1/namespaces/%.*s/%s", SLICE_ARGS(namespace),
                         kind == REFERENCE_SECRET ? "secrets" : "configmaps");
-    w->selector = is_single ? mem_printf("metadata.name=%.*s", SLICE_ARGS(name)) : NULL;
-    w->informer =
-        informer_new(r->client, &(struct informer_options){.path = w->path,
-                                                           .field_selector = w->selector,
-                                                           .optional = true,
-                                                           .changed = is_single ? object_changed : globals_changed,
-                                                           .synced = synced,
-                                                           .arg = w});
+    w->selector = mem_printf("metadata.name=%.*s", SLICE_ARGS(name));
+    w->informer = informer_new(r->client, &(struct informer_options){.path = w->path,
+                                                                     .field_selector = w->selector,
+                                                                     .optional = true,
+                                                                     .changed = object_changed,
+                                                                     .synced = synced,
+                                                                     .arg = w});
     map_put(&r->watches[kind], slice_str(w->key), w);
     r->open++;
     if (r->pending++ == 0)
@@ -196,10 +148,10 @@ static struct watch *watch_new(struct references *r, enum reference_kind kind, s
 
 /* --- snapshots --- */
 
-static bool can_exist(enum reference_kind kind, struct slice key)
+static bool can_exist(struct slice key)
 {
     (void)slice_cut(&key, '/');
-    return kind == REFERENCE_NGINX_GLOBALS || (model_is_host(key) && key.data[0] != '*');
+    return model_is_host(key) && key.data[0] != '*';
 }
 
 void references_copy(const struct references *r, struct referents *ret)
@@ -215,7 +167,7 @@ void references_copy(const struct references *r, struct referents *ret)
 
 void referents_want(struct referents *s, enum reference_kind kind, struct slice key)
 {
-    if (can_exist(kind, key))
+    if (can_exist(key))
         map_put(&s->wanted[kind], key, s);
 }
 
@@ -225,16 +177,8 @@ int referents_get(struct referents *s, enum reference_kind kind, struct slice ke
     const struct referent *one = map_get(&s->watched[kind], key);
     *ret = (struct reference){.data = NULL};
     referents_want(s, kind, key);
-    if (one == NULL && can_exist(kind, key))
+    if (one == NULL && can_exist(key))
         return err_set(reterr, ERR_TOO_LARGE, "this namespace refers to too many Secrets and ConfigMaps");
-    if (one != NULL && one->is_unlisted)
-        return err_set(reterr, ERR_BUSY, "it has not been listed yet");
-    if (one != NULL && one->globals.size > 0) {
-        struct json *maps = NULL;
-        const int rv = json_parse(d, buf_slice(&one->globals), &maps, reterr);
-        ret->data = maps;
-        return rv;
-    }
     if (one == NULL || one->object == NULL)
         return err_set(reterr, ERR_NOT_FOUND, "not found");
     *ret = (struct reference){.data = json_get(object_tree(one->object, d), "data"),

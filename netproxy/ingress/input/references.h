@@ -1,4 +1,4 @@
-/* Watches the Secrets and ConfigMaps that the last pass has asked for, so that the controller holds no others.
+/* Watches the single Secrets and ConfigMaps that the last pass has asked for, so that the controller holds no others.
  * ingress.c owns this. */
 #ifndef NETPROXY_INGRESS_INPUT_REFERENCES_H
 #define NETPROXY_INGRESS_INPUT_REFERENCES_H
@@ -14,11 +14,11 @@ struct references;
 
 /* A snapshot of the watched objects, which notes those that are asked for. A zeroed struct is empty. */
 struct referents {
-    struct map watched[REFERENCE_KINDS], wanted[REFERENCE_KINDS]; /* by key */
+    struct map watched[REFERENCE_CONFIG_MAP + 1], wanted[REFERENCE_CONFIG_MAP + 1]; /* by key */
 };
 
 void referents_want(struct referents *s, enum reference_kind kind, struct slice key);
-/* Also wants the object. `*ret` lacks `own`, and lives as long as `s` and `d`. ERR_BUSY: it has not been
+/* Also wants the object. `*ret` lacks `own`, and lives as long as `s` and `d`. ERR_NOT_FOUND, also if it has not been
  * listed. ERR_TOO_LARGE: it has no watch, which is final unless references_watch starts one. */
 int referents_get(struct referents *s, enum reference_kind kind, struct slice key, struct json_doc *d,
                   struct reference *ret, struct err *reterr);

@@ -95,15 +95,9 @@ static const struct json *find_class(const struct work *w, const struct json *in
     return NULL;
 }
 
-bool model_is_nginx_class(const struct json *class)
-{
-    return slice_is(json_string_at(class, "spec.controller"), NGINX_CONTROLLER) &&
-           slice_is(json_string(json_get(json_at(class, "metadata.annotations"), NGINX_CLASS_ANNOTATION)), "true");
-}
-
 bool model_is_our_class(const struct json *class)
 {
-    return slice_is(json_string_at(class, "spec.controller"), INGRESS_CONTROLLER) || model_is_nginx_class(class);
+    return slice_is(json_string_at(class, "spec.controller"), INGRESS_CONTROLLER) || nginx_is_served(class);
 }
 
 int model_by_age(const void *a, const void *b)
@@ -262,7 +256,7 @@ static void read_ingress(struct work *w, const struct json *ingress, struct anno
     *ret = (struct annotated){.ingress = ingress,
                               .values = nginx_values(w->out->doc, ingress),
                               .strictest = ingress_annotations_strictest(ingress),
-                              .is_nginx = model_is_nginx_class(find_class(w, ingress))};
+                              .is_nginx = nginx_is_served(find_class(w, ingress))};
     ret->is_canary = annotation_is_on(ret, "canary", false);
     w->has_canaries |= ret->is_canary;
     warn_of_annotations(w, ingress);
@@ -273,11 +267,8 @@ static void read_ingress(struct work *w, const struct json *ingress, struct anno
     else
         nginx_read_policy(w, ret);
 
-    if (ret->is_canary)
-        return;
-    if (ret->is_nginx)
-        nginx_close_for_globals(w, ret, find_class(w, ingress));
-    note_hosts(w, ret);
+    if (!ret->is_canary)
+        note_hosts(w, ret);
 }
 
 static void add_ingresses(struct work *w)
@@ -344,7 +335,7 @@ static struct annotated read_for_orphans(struct work *w, struct work *trial, con
     const struct json *class = find_class(w, ingress);
     struct annotated a = {.ingress = ingress, .values = nginx_values(trial->out->doc, ingress), .is_omitted = true};
 
-    a.is_nginx = class == NULL ? !slice_is(class_of(ingress), "keelson") : model_is_nginx_class(class);
+    a.is_nginx = class == NULL ? !slice_is(class_of(ingress), "keelson") : nginx_is_served(class);
     a.is_canary = annotation_is_on(&a, "canary", false);
     if (class != NULL || a.is_canary)
         return a;

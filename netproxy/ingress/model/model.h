@@ -128,7 +128,6 @@ void model_make(const struct model_input *in, struct model *ret);
 void model_add_claims(const struct model_input *in, struct host_owners *o); /* for the hosts that Ingresses name */
 void model_release(struct model *m);
 
-bool model_is_nginx_class(const struct json *class); /* one of ingress-nginx that this controller serves */
 bool model_is_our_class(const struct json *class);
 /* The Event for a host that the claim's object does not get. */
 void model_report_host(struct model *m, const struct host_claim *c);

@@ -93,9 +93,6 @@ void nginx_set_url(struct work *w, const struct annotated *a, struct json *objec
 /* nginx_access.c */
 void nginx_read_access(struct work *w, struct annotated *a, struct json *policy);
 
-/* nginx_globals.c: may set `closed_status`. `class` is the Ingress's, and one of ingress-nginx. */
-void nginx_close_for_globals(struct work *w, struct annotated *a, const struct json *class);
-
 /* nginx_passwords.c: the router's list of users, from a Secret's data. */
 struct json *nginx_users(struct work *w, const struct annotated *a, const struct json *data);
 

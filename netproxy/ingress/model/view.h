@@ -6,12 +6,7 @@
 #include "common/encoding/json.h"
 #include "common/err.h"
 
-enum reference_kind {
-    REFERENCE_SECRET,
-    REFERENCE_CONFIG_MAP,
-    REFERENCE_NGINX_GLOBALS, /* the key is "namespace/"; `data` lists its ConfigMaps that have a global guard */
-    REFERENCE_KINDS,
-};
+enum reference_kind { REFERENCE_SECRET, REFERENCE_CONFIG_MAP };
 
 /* A Secret or a ConfigMap. The texts are valid PEM, or empty. */
 struct reference {

@@ -43,6 +43,7 @@ for value in '*sesame' '!!int sesame'; do
     expect "an invalid Secret" 'not read: ' "$out"
     refuse "the value of an invalid Secret" sesame "$out"
 done
+kubectl annotate ingressclass nginx keelson.io/nginx-configmap=none >/dev/null || fail "the class"
 kubectl create configmap global --from-literal=global-auth-url=http://login.test >/dev/null || fail "a ConfigMap"
 warning='ConfigMap default/global: not enforced: global-auth-url '
 expect "a global guard" "^$warning" "$("$bin/keelson" ingress check --kubeconfig "$KUBECONFIG")"
@@ -50,44 +51,31 @@ out=$(kubectl get configmap global -o yaml | "$bin/keelson" ingress check -)
 [ $? = 3 ] || fail "the exit code for a global guard: $out"
 expect "a global guard in a file" "$warning" "$out"
 
-step "a global guard of a class that is served already"
-status_of() { curl -s -m 5 --noproxy '*' -o /dev/null -w '%{http_code}' -H "Host: $1.test" http://127.0.0.1; }
-statuses() { echo "$(status_of bare) $(status_of ranged) $(status_of public) $(status_of bystander)"; }
-redirects() { # name, class, further flags
-    kubectl create ingress "$1" --class "$2" --rule "$1.test/*=one:80" \
-        --annotation nginx.ingress.kubernetes.io/permanent-redirect=http://far.test "${@:3}" >/dev/null || fail "$1"
+step "a global guard and a served class exclude each other"
+guards() { # namespace, name, data
+    kubectl -n "$1" apply -f - 2>&1 <<<"{\"apiVersion\": \"v1\", \"kind\": \"ConfigMap\",
+        \"metadata\": {\"name\": \"$2\"}, \"data\": {$3}}"
 }
-set_guards() { # namespace, name, data
-    kubectl -n "$1" apply -f - >/dev/null <<<"---
-{apiVersion: v1, kind: ConfigMap, metadata: {name: $2}, data: {$3}}" || fail "the ConfigMap $2"
-}
-redirects bare nginx
-redirects ranged nginx --annotation nginx.ingress.kubernetes.io/allowlist-source-range=127.0.0.0/8
-redirects public nginx --annotation nginx.ingress.kubernetes.io/enable-global-auth=false
-redirects bystander keelson
-until_output 20 "a tenant's ConfigMap closes nothing" '^301 301 301 301$' statuses
-kubectl create namespace ingress-nginx >/dev/null || fail "the namespace"
-set_guards ingress-nginx ingress-nginx-controller 'whitelist-source-range: 198.51.100.0/24'
-until_output 20 "source ranges" '^403 301 403 301$' statuses
-set_guards ingress-nginx ingress-nginx-controller 'whitelist-source-range: "0.0.0.0/0, ::/0"'
-until_output 20 "ranges that admit all" '^301 301 301 301$' statuses
-set_guards ingress-nginx ingress-nginx-controller 'server-snippet: "deny all;"'
-until_output 20 "a snippet" '^403 403 403 301$' statuses
-set_guards ingress-nginx ingress-nginx-controller 'enable-modsecurity: "False"'
-set_guards ingress-nginx 'internal, labels: {app.kubernetes.io/instance: internal}' \
-    'global-auth-url: "http://login.test"'
-until_output 20 "a ConfigMap with another name" '^403 403 301 301$' statuses
-kubectl label ingressclass nginx app.kubernetes.io/instance=public >/dev/null || fail "the class's release"
-set_guards ingress-nginx 'internal, labels: {app.kubernetes.io/instance: internal}' \
-    'whitelist-source-range: 198.51.100.0/24'
-until_output 20 "a class that is managed apart from its release" '^403 301 403 301$' statuses
-kubectl create -f - >/dev/null <<<'---
-{apiVersion: networking.k8s.io/v1, kind: IngressClass, spec: {controller: k8s.io/internal},
-    metadata: {name: internal, labels: {app.kubernetes.io/instance: internal}}}' || fail "the other release's class"
-until_output 20 "that of another release" '^301 301 301 301$' statuses
-set_guards kube-system edge-ingress-nginx-controller 'global-auth-url: "http://login.test"'
-kubectl patch ingressclass nginx -p '{"metadata": {"labels": {"app.kubernetes.io/instance": "edge"},
-    "annotations": {"meta.helm.sh/release-namespace": "kube-system"}}}' >/dev/null || fail "the class"
-until_output 20 "the authentication of a Helm release" '^403 403 301 301$' statuses
-until_output 20 "the cause" '^bare: not served: global-auth-url in .* kube-system/edge-ingress-nginx-controller' events
+annotate() { kubectl annotate --overwrite ingressclass nginx "$@" 2>&1; }
+status_of() { curl -s -m 5 --noproxy '*' -o /dev/null -w '%{http_code}' -H "Host: $1" http://127.0.0.1; }
+ranges='"whitelist-source-range": "198.51.100.0/24"' named=keelson.io/nginx-configmap
+tenants='forbidden: global-auth-url in the ConfigMap default/global may restrict the class nginx'
+edge='forbidden: whitelist-source-range in the ConfigMap kube-public/edge may restrict the class nginx'
+kubectl create ingress bare --class nginx --rule "bare.test/*=one:80" \
+    --annotation nginx.ingress.kubernetes.io/permanent-redirect=http://far.test >/dev/null || fail "an Ingress"
+expect "a class for which any ConfigMap counts" "$tenants" "$(annotate "$named-")"
+expect "a name without its namespace" "$tenants" "$(annotate "$named=edge")"
+expect "the administrator names another" annotated "$(annotate "$named=kube-public/edge")"
+expect "a tenant's ConfigMap" configured "$(guards default global '"server-snippet": "deny all;"')"
+expect "the named ConfigMap" "$edge" "$(guards kube-public edge "$ranges")"
+until_output 20 "no tenant closes an Ingress" '^301$' status_of bare.test
+kubectl delete configmap global >/dev/null || fail "delete"
+expect "a class without a ConfigMap" annotated "$(annotate "$named-")"
+expect "keys that restrict nothing" created \
+    "$(guards kube-public edge '"whitelist-source-range": "0.0.0.0/0, ::/0", "enable-modsecurity": "False"')"
+expect "a later key, in any namespace" "$edge" "$(guards kube-public edge "$ranges")"
+expect "the class is no longer served" annotated "$(annotate keelson.io/serve-)"
+expect "a key of ingress-nginx alone" configured "$(guards kube-public edge "$ranges")"
+expect "a class that is annotated by hand" "$edge" "$(annotate keelson.io/serve=true)"
+until_output 20 "the class stays unserved" '^404$' status_of bare.test
 refuse_output "the controller's log" ERROR cat "$work/ingress.log"

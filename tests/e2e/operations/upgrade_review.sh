@@ -79,7 +79,9 @@ create '{apiVersion: networking.k8s.io/v1, kind: IngressClass, spec: {controller
 kubectl create configmap global -n kube-system --from-literal server-snippet=x >/dev/null || fail "a second ConfigMap"
 is_refused "block-cidrs in the ConfigMap default/global "
 expect "a ConfigMap behind an unrelated one" "server-snippet in the ConfigMap kube-system/global " "$out"
-kubectl delete configmaps -A --field-selector metadata.name=global >/dev/null || fail "delete the ConfigMaps"
+kubectl annotate ingressclass nginx keelson.io/nginx-configmap=kube-system/global >/dev/null || fail "name one"
+is_refused "server-snippet in the ConfigMap kube-system/global "
+refuse "an unrelated ConfigMap" default/global "$out"
 
 step "with the record of an older cluster, the dry run names what would break"
 rsctl put /registry/release '{"minor":36,"created":0,"imported":32}' >/dev/null || fail "rsctl put"
@@ -120,6 +122,11 @@ refuse "the rewritten Secret" secrets/default/fixed "$out"
 step "--force upgrades, and the cluster is strict"
 out=$(keelson upgrade --force 2>&1) || fail "keelson upgrade --force: $out"
 is_strict_and_whole upgraded
+{ kubectl -n kube-system label configmap global a=b && kubectl label ingressclass nginx a=b; } >/dev/null ||
+    fail "a stored guard and its class cannot be changed"
+expect "a changed guard" "forbidden: server-snippet" \
+    "$(kubectl -n kube-system patch configmap global -p '{"data": {"server-snippet": "y"}}' 2>&1)"
+kubectl -n kube-system delete configmap global >/dev/null || fail "delete the guard"
 until_output 60 "the migration" '"strictData":true' record
 expect "the stored Secret" '^k8s:enc:$' "$(rsctl get --print-value-only /registry/secrets/default/plain | head -c 8)"
 

@@ -95,7 +95,7 @@ static int refuse_fixed(const struct config *g, const struct cluster *c, const s
 static int check_nginx(const struct cluster *c, struct err *reterr)
 {
     SCOPED_API struct api *a = cluster_admin(c, reterr);
-    return a == NULL ? ERR_TLS : nginx_refuse_global_guards(a, reterr);
+    return a == NULL ? ERR_TLS : nginx_try_class(a, reterr);
 }
 
 static int plan_change(const struct config *g, const struct cluster *c, struct cluster *wanted, struct err *reterr)

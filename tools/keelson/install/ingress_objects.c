@@ -6,6 +6,8 @@
 #include "common/encoding/yaml.h"
 #include "common/kube/ingress_nginx.h"
 
+#include <stdio.h>
+
 #define CLASSES "/apis/networking.k8s.io/v1/ingressclasses"
 #define DEFINITIONS "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 
@@ -14,56 +16,70 @@ static const unsigned char gateway_definitions[] = {
 #embed "../../../examples/gateway-definitions.yaml"
 };
 
-/* The ConfigMap's name is configurable, so it is known by its keys. */
-static int print_guards(void *out, const struct json *map, UNUSED struct err *reterr)
+struct search {
+    const struct json *classes;
+    struct buf *out;
+};
+
+static int print_guards(void *search, const struct json *map, UNUSED struct err *reterr)
 {
-    for (struct json_iterator i = json_iterate(json_get(map, "data")); json_next(&i);)
-        if (nginx_is_global_guard(i.key, json_string(i.value)))
-            buf_printf(out,
-                       "the class nginx: %.*s in the ConfigMap %.*s/%.*s may restrict access to all Ingresses, and "
-                       "keelson would not enforce it. Annotate each Ingress instead, and remove that key\n",
-                       SLICE_ARGS(i.key), SLICE_ARGS(json_string_at(map, "metadata.namespace")),
-                       SLICE_ARGS(json_string_at(map, "metadata.name")));
+    const struct search *s = search;
+    for (struct json_iterator i = json_iterate(s->classes); json_next(&i);)
+        nginx_print_guards(map, i.value, s->out);
     return 0;
 }
 
-int nginx_print_global_guards(struct api *a, struct buf *out, struct err *reterr)
+int nginx_find_guards(struct api *a, struct buf *out, struct err *reterr)
 {
-    const int rv = api_each(a, "/api/v1/configmaps?limit=20", print_guards, out, reterr);
-    return rv == 0 ? 0 : err_wrap(reterr, rv, "the class nginx");
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    struct json *list = NULL;
+    const int rv = api_get(a, CLASSES, d, &list, reterr);
+    struct search s = {json_get(list, "items"), out};
+
+    for (struct json_iterator i = json_iterate(s.classes); json_next(&i);)
+        if (nginx_is_served(i.value))
+            return api_each(a, "/api/v1/configmaps?limit=20", print_guards, &s, reterr);
+    return rv;
 }
 
-int nginx_refuse_global_guards(struct api *a, struct err *reterr)
+/* Admission has not seen what 1.2.0 has stored, as in a backup. */
+static void warn_of_guards(struct api *a)
 {
     SCOPED(buf_release) struct buf lines = {};
-    const int rv = nginx_print_global_guards(a, &lines, reterr);
-    if (rv != 0 || lines.size == 0)
-        return rv;
+    struct err why;
+    if (nginx_find_guards(a, &lines, &why) != 0)
+        buf_printf(&lines, "cannot look for restrictions of ingress-nginx: %s\n", why.message);
 
-    struct slice rest = buf_slice(&lines);
-    const struct slice first = slice_cut(&rest, '\n');
-    return err_set(reterr, ERR_CONFLICT, "%.*s", SLICE_ARGS(first));
+    for (struct slice rest = buf_slice(&lines); rest.size > 0;) {
+        const struct slice line = slice_cut(&rest, '\n');
+        (void)fprintf(stderr, "keelson: warning: %.*s\n", SLICE_ARGS(line));
+    }
 }
 
 /* An existing class keeps its controller, which cannot be changed. */
-static int set_nginx_class(struct api *a, bool is_served, struct json_doc *d, struct err *reterr)
+static int set_nginx_class(struct api *a, bool is_served, const char *query, struct err *reterr)
 {
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED_TEXT char *all = mem_printf(CLASSES "%s", query);
+    SCOPED_TEXT char *one = mem_printf(CLASSES "/nginx%s", query);
     struct json *class = json_new_object(d), *response;
     json_set(d, json_ensure_object(d, class, "metadata.annotations"), NGINX_CLASS_ANNOTATION,
              is_served ? json_new_str(d, "true") : json_new_null(d));
     int status = api_request(a, "GET", CLASSES "/nginx", NULL, d, &response, reterr);
     if (status == 200 && merge_patch_changes(class, response))
-        status = api_request(a, "PATCH", CLASSES "/nginx", class, d, &response, reterr);
+        status = api_request(a, "PATCH", one, class, d, &response, reterr);
     if (status == 200 && is_served && !slice_is(json_string_at(response, "spec.controller"), NGINX_CONTROLLER))
         return err_set(reterr, ERR_CONFLICT, "ingress.nginx: the IngressClass nginx belongs to %.*s: delete it",
                        SLICE_ARGS(json_string_at(response, "spec.controller")));
     if (status == 404 && is_served) {
         json_set_str(d, json_get(class, "metadata"), "name", "nginx");
         json_set_str(d, json_ensure_object(d, class, "spec"), "controller", NGINX_CONTROLLER);
-        status = api_request(a, "POST", CLASSES, class, d, &response, reterr);
+        status = api_request(a, "POST", all, class, d, &response, reterr);
     }
     return status == 404 || status == 409 ? 0 : api_result(status, reterr);
 }
+
+int nginx_try_class(struct api *a, struct err *reterr) { return set_nginx_class(a, true, "?dryRun=All", reterr); }
 
 /* Ours must not mix with the project's own CRDs, whose next release could not replace them. */
 static int add_definitions(struct api *a, struct json_doc *d, struct err *reterr)
@@ -92,9 +108,9 @@ int ingress_objects_publish(struct api *a, const struct cluster *c, bool served_
 {
     SCOPED_DOC struct json_doc *d = json_doc_new();
     int rv = c->gateway_api ? add_definitions(a, d, reterr) : 0;
-    if (rv == 0 && c->ingress_nginx && !served_nginx)
-        rv = nginx_refuse_global_guards(a, reterr);
     if (rv == 0 && (c->ingress_nginx || served_nginx))
-        rv = set_nginx_class(a, c->ingress_nginx, d, reterr);
+        rv = set_nginx_class(a, c->ingress_nginx, "", reterr);
+    if (rv == 0)
+        warn_of_guards(a);
     return rv;
 }

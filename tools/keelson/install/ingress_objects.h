@@ -7,8 +7,8 @@
 #include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/plan.h"
 
-int nginx_print_global_guards(struct api *a, struct buf *out, struct err *reterr); /* a line for each */
-int nginx_refuse_global_guards(struct api *a, struct err *reterr); /* ERR_CONFLICT: a ConfigMap has one */
+int nginx_find_guards(struct api *a, struct buf *out, struct err *reterr); /* a line for each that is not enforced */
+int nginx_try_class(struct api *a, struct err *reterr);                    /* a dry run of turning ingress.nginx on */
 
 /* `served_nginx`: the setting was on before. CRDs are never removed, because their objects would go with them. */
 int ingress_objects_publish(struct api *a, const struct cluster *c, bool served_nginx, struct err *reterr);

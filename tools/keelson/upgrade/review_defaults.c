@@ -100,19 +100,6 @@ static int find_shared_hosts(struct api *api, const struct json *classes, struct
     return rv;
 }
 
-/* --- the class nginx --- */
-
-/* The ingress would close Ingresses for them, or miss them in a namespace that the class does not name. All are
- * listed, because an unrelated one is a reason for --force. */
-static int find_global_guards(struct api *api, const struct json *classes, struct buf *out, struct err *reterr)
-{
-    bool is_served = false;
-    for (struct json_iterator i = json_iterate(classes); json_next(&i);)
-        is_served |= model_is_nginx_class(i.value);
-
-    return is_served ? nginx_print_global_guards(api, out, reterr) : 0;
-}
-
 /* --- egress policies --- */
 
 struct masters {
@@ -229,7 +216,7 @@ int review_defaults(const struct cluster *c, const struct config *chosen, struct
     if (rv == 0)
         rv = review_unchosen(c, chosen, &unchosen, reterr);
     if (rv == 0)
-        rv = find_global_guards(api, classes, out, reterr);
+        rv = nginx_find_guards(api, out, reterr);
     if (rv != 0)
         return rv;
 

@@ -37,7 +37,7 @@ static int get(const struct references *r, enum reference_kind kind, const char 
     return referents_get(&s, kind, slice_str(key), NULL, &found, &why);
 }
 
-static void tenants_cannot_take_the_watch_of_the_globals(UNUSED void **state)
+static void the_watches_are_limited(UNUSED void **state)
 {
     static const struct http_client_ops ops = {start, cancel};
     static const char *const endpoints[] = {"http://127.0.0.1:1"};
@@ -55,11 +55,9 @@ static void tenants_cannot_take_the_watch_of_the_globals(UNUSED void **state)
     }
     references_watch(r, &asked);
     referents_want(&asked, REFERENCE_CONFIG_MAP, SLICE("late/headers"));
-    referents_want(&asked, REFERENCE_NGINX_GLOBALS, SLICE("ingress-nginx/"));
     references_watch(r, &asked);
 
     assert_int_equal(get(r, REFERENCE_CONFIG_MAP, "late/headers"), ERR_TOO_LARGE);
-    assert_int_equal(get(r, REFERENCE_NGINX_GLOBALS, "ingress-nginx/"), ERR_BUSY);
 
     references_close(r, ignore, NULL);
     direct_run_ms(&d, 100);
@@ -70,6 +68,6 @@ static void tenants_cannot_take_the_watch_of_the_globals(UNUSED void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(tenants_cannot_take_the_watch_of_the_globals)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(the_watches_are_limited)};
     return RUN_TESTS(tests);
 }
