@@ -19,7 +19,8 @@
 
 /* On the owner's oldest object for a host: the namespaces whose Ingresses may use it too, or "*". */
 #define OWNER_SHARES_ANNOTATION "keelson.io/share-hosts"
-#define OWNERS_BYTES_MAX ((size_t)900 * 1024) /* a ConfigMap holds 1 MiB */
+/* All that a ConfigMap holds. Under 1.2.0 one namespace could take 900 KiB, and the others need the rest. */
+#define OWNERS_BYTES_MAX ((size_t)1024 * 1024)
 
 /* A listener only keeps the routes of other namespaces' Gateways away. A certificate owns nothing: its line tells
  * whether it is older than a host's owner. */

@@ -224,14 +224,16 @@ static void print_uid(const struct host_tenant *t, struct map *printed, struct b
 }
 
 /* Without room for its Gateway, a host is shared only while its owner has a route for it. */
-static bool print_gateway(struct host_owners *o, const struct host_owner *line, struct buf *out)
+static bool print_gateway(struct host_owners *o, const struct host_owner *line, const struct map *printed, struct buf *out)
 {
     if (line->gateway == NULL || line->kind == OWNER_LISTENER)
         return false;
 
     SCOPED_TEXT char *text = mem_printf("%.*s %.*s %.*s\n", SLICE_ARGS(line->tenant->name), SLICE_ARGS(line->pattern),
                                         SLICE_ARGS(line->gateway->name));
-    if (!host_owners_charge(o, line->tenant, strlen(text)))
+    const struct host_tenant *g = line->gateway;
+    const bool has_uid = g->bytes > 0 || map_get(printed, g->name) != NULL;
+    if (!host_owners_charge(o, line->tenant, strlen(text) + (has_uid ? 0 : g->name.size + g->uid.size + 2)))
         return false;
     buf_append_str(out, text);
     return true;
@@ -255,7 +257,7 @@ struct json *host_record_changes(struct host_owners *o, const struct json *data,
         const struct host_owner *line = container_of(at, struct host_owner, link);
         buf_printf(&claims, "%.*s %.*s\n", SLICE_ARGS(line->tenant->name), SLICE_ARGS(line->key));
         print_uid(line->tenant, &printed, &namespaces);
-        if (print_gateway(o, line, &gateways))
+        if (print_gateway(o, line, &printed, &gateways))
             print_uid(line->gateway, &printed, &namespaces);
     }
 

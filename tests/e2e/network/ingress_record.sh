@@ -108,3 +108,12 @@ until_true 30 "each host has one line" has_all
 while read -r namespace _ host; do
     for node in 1 2; do gets "$host" "$namespace" "$node"; done
 done <<<"$(record)"
+
+step "a namespace that has filled the record under 1.2.0 leaves room for others"
+{ record && seq -f 'other serves %0200g.test' 5000; } | head -c 921600 | sed '$d' >"$work/claims"
+kubectl create configmap keelson-ingress-hosts --from-file "$work/claims" --from-literal seen='1 0 0 0 0' \
+    --dry-run=client -o json | kubectl -n kube-system replace -f - >/dev/null || fail "the queue"
+create shop late.test
+gets late.test shop
+gets other.test other
+expect "the former lines" '^0$' "$(record | grep -cvxFf - "$work/claims")"

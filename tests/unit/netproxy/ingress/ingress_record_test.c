@@ -419,6 +419,54 @@ static void one_namespace_cannot_fill_the_record(UNUSED void **state)
     assert_true(serves_ingress("stranger", "small.test"));
 }
 
+static size_t stored_bytes(void)
+{
+    return stored_text("claims").size + stored_text("namespaces").size + stored_text("gateways").size;
+}
+
+/* The rival's Ingress is older than that of "third", whose line is the last one that 1.2.0 had room for. */
+static void a_full_queue_leaves_room_for_others(UNUSED void **state)
+{
+    SCOPED(buf_release) struct buf lines = {};
+    for (int i = 0; lines.size < 900 * 1024 - 250; i++)
+        buf_printf(&lines, "third serves %0200d.test\n", i);
+    buf_append_str(&lines, "third serves " HOST "\n");
+    put_ingress("owner", HOST, "");
+    put_ingress("third", HOST, "");
+    put_queue("");
+    edit_claims(lines.data);
+    settle();
+
+    put_ingress("stranger", "small.test", "");
+    put_ingress("third", "more.test", "");
+    settle();
+    assert_true(serves_ingress("stranger", "small.test") && serves_ingress("third", HOST));
+    assert_false(serves_ingress("third", "more.test"));
+    assert_true(slice_has_prefix(stored_text("claims"), buf_slice(&lines)));
+}
+
+/* Each route names a Gateway of another namespace, whose UID is recorded too. */
+static void the_record_fits_in_a_config_map(UNUSED void **state)
+{
+    SCOPED(buf_release) struct buf lines = {};
+    for (int i = 0; lines.size < 1024 * 1024 - 2000; i++)
+        buf_printf(&lines, "third serves %0200d.test\n", i);
+    put_ingress("owner", HOST, "");
+    settle();
+    edit_claims(lines.data);
+
+    for (int i = 0; i < 40; i++) {
+        SCOPED_TEXT char *tenant = mem_printf("t%d", i);
+        SCOPED_TEXT char *gateway = mem_printf("g%060d", i);
+        put_namespace(tenant);
+        put_namespace(gateway);
+        put_gateway(gateway, "");
+        put_route(tenant, tenant, gateway);
+    }
+    settle();
+    assert_in_range(stored_bytes(), 1024 * 1024 - 400, 1024 * 1024);
+}
+
 static void neighbours_outlast_the_first_route(UNUSED void **state)
 {
     put_gateway("infra", HOST);
@@ -839,6 +887,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_deleted_record_is_written_again, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(a_host_is_not_served_before_its_line, begin_with_a_rival, end),
         cmocka_unit_test_setup_teardown(one_namespace_cannot_fill_the_record, begin_with_a_rival, end),
+        cmocka_unit_test_setup_teardown(a_full_queue_leaves_room_for_others, begin, end),
+        cmocka_unit_test_setup_teardown(the_record_fits_in_a_config_map, begin, end),
         cmocka_unit_test_setup_teardown(neighbours_outlast_the_first_route, begin, end),
         cmocka_unit_test_setup_teardown(a_route_takes_no_listeners_host_to_its_own_gateway, begin, end),
         cmocka_unit_test_setup_teardown(a_listener_keeps_only_foreign_routes_away, begin, end),
