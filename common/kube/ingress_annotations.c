@@ -4,6 +4,7 @@
 #include "common/kube/ingress_annotations.h"
 
 #include "common/kube/ingress_nginx.h"
+#include "common/separated.h"
 
 #include <ctype.h>
 
@@ -64,7 +65,7 @@ static bool is_open(const struct row *r, struct slice value)
     bool open = value.size == 0;
     while (value.size > 0) {
         const struct slice one = slice_trim(slice_cut(&value, ','));
-        if (!nginx_is_among(one, r->open_values))
+        if (!separated_has(slice_str(r->open_values), ' ', one))
             return false;
         open |= !slice_is(one, "::/0"); /* alone, it excludes all IPv4 clients */
     }

@@ -4,6 +4,7 @@
 #include "common/kube/ingress_nginx.h"
 
 #include "common/ip.h"
+#include "common/separated.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -17,13 +18,7 @@
 
 /* --- values --- */
 
-bool nginx_is_among(struct slice text, const char *words)
-{
-    for (struct slice rest = slice_str(words); rest.size > 0;)
-        if (slice_equal(text, slice_cut(&rest, ' ')))
-            return true;
-    return false;
-}
+static bool is_among(struct slice text, const char *words) { return separated_has(slice_str(words), ' ', text); }
 
 static bool consists_of(struct slice text, const char *besides_alphanumerics)
 {
@@ -52,11 +47,8 @@ static bool all_items(struct slice list, bool (*is_valid)(struct slice item))
 }
 
 /* These are the spellings of Go's strconv.ParseBool. */
-bool nginx_is_true(struct slice value) { return nginx_is_among(value, "true True TRUE t T 1"); }
-static bool is_bool(struct slice value)
-{
-    return nginx_is_true(value) || nginx_is_among(value, "false False FALSE f F 0");
-}
+bool nginx_is_true(struct slice value) { return is_among(value, "true True TRUE t T 1"); }
+static bool is_bool(struct slice value) { return nginx_is_true(value) || is_among(value, "false False FALSE f F 0"); }
 
 static int64_t digits(struct slice value, int64_t max)
 {
@@ -91,8 +83,7 @@ static bool is_variable(struct slice name)
 {
     return (name.size > 0 && name.data[0] >= '1' && name.data[0] <= '9') || slice_has_prefix(name, SLICE("http_")) ||
            slice_has_prefix(name, SLICE("cookie_")) || slice_has_prefix(name, SLICE("arg_")) ||
-           nginx_is_among(name,
-                          "args best_http_host binary_remote_addr escaped_request_uri host ingress_name is_args "
+           is_among(name, "args best_http_host binary_remote_addr escaped_request_uri host ingress_name is_args "
                           "namespace pass_access_scheme query_string remote_addr req_id request_id request_method "
                           "request_uri scheme server_name server_port service_name service_port uri");
 }
@@ -175,7 +166,7 @@ static bool is_number(struct slice value) { return nginx_number(value) >= 0; }
 static bool is_timeout(struct slice value) { return nginx_seconds(value) > 0; }
 static bool is_size(struct slice value) { return nginx_size(value) >= 0; }
 static bool is_multiplier(struct slice value) { return nginx_number(value) >= 0 && nginx_number(value) <= 50; }
-static bool is_redirect_code(struct slice value) { return nginx_is_among(value, "301 302 303 307 308"); }
+static bool is_redirect_code(struct slice value) { return is_among(value, "301 302 303 307 308"); }
 static bool is_word(struct slice value) { return slice_find(value, ' ') == value.size && nginx_is_template(value); }
 static bool is_local_path(struct slice value) { return is_word(value) && value.data[0] == '/'; }
 static bool is_realm(struct slice value) { return nginx_is_text(value) && slice_find(value, '"') == value.size; }
@@ -220,8 +211,7 @@ static bool are_failures(struct slice value)
     while (value.size > 0) {
         const struct slice word = slice_cut(&value, ' ');
         if (word.size > 0 &&
-            !nginx_is_among(word,
-                            "off error timeout invalid_header http_500 http_502 http_503 http_504 http_403 http_404"))
+            !is_among(word, "off error timeout invalid_header http_500 http_502 http_503 http_504 http_403 http_404"))
             return false;
     }
     return true;
@@ -409,7 +399,7 @@ bool nginx_judge(const struct json *ingress, struct slice name, struct slice val
     else if (r->needs != NULL && !slice_is(value, "off") && !has(ingress, r->needs))
         ret->reason = "the annotation that it belongs to is missing";
     else if (r->names_object      ? names_own_object(ingress, value)
-             : r->choices != NULL ? nginx_is_among(value, r->choices)
+             : r->choices != NULL ? is_among(value, r->choices)
                                   : r->is_valid(value))
         *ret = (struct ingress_verdict){INGRESS_ANNOTATION_HONORED, NULL};
     return true;
@@ -426,7 +416,7 @@ bool nginx_ignores(struct slice key)
         "ssl-ciphers ssl-prefer-server-ciphers stream-snippet upstream-hash-by-subset upstream-hash-by-subset-size "
         "use-port-in-redirects";
     if (slice_has_prefix(key, SLICE(NGINX_PREFIX)))
-        return !nginx_is_among(slice_from(key, strlen(NGINX_PREFIX)), unsupported);
+        return !is_among(slice_from(key, strlen(NGINX_PREFIX)), unsupported);
     return slice_has_prefix(key, SLICE("ingress.kubernetes.io/"));
 }
 
@@ -490,8 +480,8 @@ bool nginx_is_global_guard(struct slice key, struct slice value)
     if (slice_is(key, "enable-modsecurity"))
         return nginx_is_true(value);
     if (!slice_is(key, "whitelist-source-range"))
-        return nginx_is_among(key, "denylist-source-range global-auth-url block-cidrs block-user-agents block-referers "
-                                   "http-snippet server-snippet location-snippet");
+        return is_among(key, "denylist-source-range global-auth-url block-cidrs block-user-agents block-referers "
+                             "http-snippet server-snippet location-snippet");
 
     for (struct slice range; (range = nginx_next_item(&value)).size > 0;)
         if (slice_is(range, "0.0.0.0/0"))

@@ -23,7 +23,6 @@ struct json *nginx_values(struct json_doc *d, const struct json *ingress);
 /* Whether this path of an Ingress with these values makes the paths of its host regular expressions. */
 bool nginx_path_is_regex(const struct json *values, struct slice path);
 
-bool nginx_is_among(struct slice text, const char *words); /* they are separated by spaces */
 bool nginx_is_true(struct slice value);
 int64_t nginx_number(struct slice value);  /* -1: it is invalid */
 int64_t nginx_size(struct slice value);    /* "8m"; -1: it is invalid */
@@ -38,7 +37,7 @@ struct slice nginx_next_item(struct slice *rest);
 
 /* --- classes and their ConfigMaps --- */
 
-bool nginx_is_served(const struct json *class); /* one of ingress-nginx that keelson serves; it may be NULL */
+bool nginx_is_served(const struct json *class);         /* one of ingress-nginx that keelson serves; it may be NULL */
 struct slice nginx_named_map(const struct json *class); /* empty if the annotation is missing or malformed */
 /* False if the class is not served. Any ConfigMap may configure a class that names none. */
 bool nginx_may_configure(const struct json *map, const struct json *class);

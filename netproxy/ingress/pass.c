@@ -146,14 +146,14 @@ static void settle_hosts(struct pass *p, const struct model_input *in, const str
     const struct json *stored =
         tree_or_null(p, map_get(&p->snapshot.objects[INPUT_CLAIMS], SLICE(CLAIMS_NAMESPACE "/" INGRESS_CLAIMS_NAME)));
     const struct json *data = json_get(stored, "data");
-    const struct json *known = host_record_is_usable(data) ? stored : tree_or_null(p, p->memory.last);
+    struct slice bad;
+    const struct json *known = host_record_is_usable(data, &bad) ? stored : tree_or_null(p, p->memory.last);
     const struct host_record record = {json_get(known, "data"), &p->memory.gone, &p->missing_namespaces};
 
     gateways_settle_hosts(in, gateways, &record, &p->owners);
     struct json *changes = host_record_changes(&p->owners, data, p->doc);
     p->replaces_queue = host_record_is_queue(record.data);
     p->lacks_record = known == NULL && changes != NULL;
-    const struct slice bad = host_record_bad_line(data);
     if (bad.size > 0) {
         p->bad_record = stored;
         p->lacks_record = known == NULL;

@@ -32,7 +32,8 @@ void record_memory_release(struct record_memory *m)
 void record_keeper_see(struct record_keeper *k, struct object *record)
 {
     SCOPED_DOC struct json_doc *d = json_doc_new();
-    if (record == NULL || !host_record_is_usable(json_get(object_tree(record, d), "data")))
+    struct slice bad;
+    if (record == NULL || !host_record_is_usable(json_get(object_tree(record, d), "data"), &bad))
         return;
 
     object_unref(k->memory.last);

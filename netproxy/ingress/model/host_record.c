@@ -3,7 +3,7 @@
 
 #include "netproxy/ingress/model/host_record.h"
 
-#include "common/kube/ingress_nginx.h"
+#include "common/separated.h"
 #include "netproxy/ingress/model/model.h"
 
 #include <ctype.h>
@@ -17,7 +17,6 @@ struct reading {
     const struct host_record *record;
     struct host_owners *owners;
     struct map uids; /* name → struct slice * */
-    bool is_queue;
 };
 
 /* Missing words are empty. False: no line is left. */
@@ -56,8 +55,8 @@ static struct host_tenant *recorded_tenant(const struct reading *r, struct slice
     const struct slice *recorded = map_get(&r->uids, name);
     if (t->is_present && (recorded == NULL || slice_equal(*recorded, t->uid)))
         return t;
-    if (recorded == NULL && !r->is_queue) /* an administrator's line: a mistyped name must not release the host */
-        return t;
+    if (recorded == NULL && !host_record_is_queue(r->record->data))
+        return t; /* an administrator's line: a mistyped name must not release the host */
 
     const struct slice uid = recorded == NULL ? SLICE("") : *recorded;
     SCOPED_TEXT char *identity = mem_printf("%.*s %.*s", SLICE_ARGS(name), SLICE_ARGS(uid));
@@ -76,13 +75,13 @@ static struct host_tenant *recorded_tenant(const struct reading *r, struct slice
 /* A host with a leading dot would be printed with a star, and then need not be a host. */
 static bool is_claim(const struct slice words[WORDS_MAX])
 {
-    return model_is_host(words[0]) && nginx_is_among(words[1], "serves routes listens secures") &&
+    return model_is_host(words[0]) && separated_has(SLICE("serves routes listens secures"), ' ', words[1]) &&
            model_is_host(words[2]) && words[2].data[0] != '.';
 }
 
 static bool is_remark(struct slice word) { return word.size == 0 || word.data[0] == '#'; }
 
-struct slice host_record_bad_line(const struct json *data)
+static struct slice bad_line(const struct json *data)
 {
     struct slice words[WORDS_MAX];
     for (struct slice rest = text_of(data, CLAIMS_KEY), line = rest; next_line(&rest, words); line = rest)
@@ -91,9 +90,10 @@ struct slice host_record_bad_line(const struct json *data)
     return SLICE("");
 }
 
-bool host_record_is_usable(const struct json *data)
+bool host_record_is_usable(const struct json *data, struct slice *ret_bad)
 {
-    return json_get(data, CLAIMS_KEY) != NULL && host_record_bad_line(data).size == 0;
+    *ret_bad = bad_line(data);
+    return json_get(data, CLAIMS_KEY) != NULL && ret_bad->size == 0;
 }
 
 /* False: the line is no claim, or its namespace is gone. */
@@ -206,10 +206,10 @@ static void read_queue(struct reading *r)
 
 void host_record_settle(const struct host_record *record, struct host_owners *o)
 {
-    struct reading r = {.record = record, .owners = o, .is_queue = host_record_is_queue(record->data)};
+    struct reading r = {.record = record, .owners = o};
 
     host_owners_sort(o);
-    if (r.is_queue)
+    if (host_record_is_queue(record->data))
         read_queue(&r);
     else
         read_record(&r);
@@ -224,7 +224,8 @@ static void print_uid(const struct host_tenant *t, struct map *printed, struct b
 }
 
 /* Without room for its Gateway, a host is shared only while its owner has a route for it. */
-static bool print_gateway(struct host_owners *o, const struct host_owner *line, const struct map *printed, struct buf *out)
+static bool print_gateway(struct host_owners *o, const struct host_owner *line, const struct map *printed,
+                          struct buf *out)
 {
     if (line->gateway == NULL || line->kind == OWNER_LISTENER)
         return false;

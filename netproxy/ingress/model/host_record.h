@@ -22,10 +22,10 @@ struct host_record {
     struct map *ret_missing; /* gets the "NAME UID" that the record has and the cache lacks; may be NULL */
 };
 
-bool host_record_is_queue(const struct json *data);         /* 1.2.0 has written it last */
-struct slice host_record_bad_line(const struct json *data); /* the first line of `claims` that is no claim, or "" */
-/* False if it has no claims yet, or a bad line, which may have been meant to keep a host. */
-bool host_record_is_usable(const struct json *data);
+bool host_record_is_queue(const struct json *data); /* 1.2.0 has written it last */
+/* False if it has no claims yet, or a bad line, which may have been meant to keep a host. `*ret_bad` is always set: the
+ * first line of `claims` that is no claim, or "". */
+bool host_record_is_usable(const struct json *data, struct slice *ret_bad);
 /* Reads the record into `o`, and then decides the claims that `o` has. */
 void host_record_settle(const struct host_record *r, struct host_owners *o);
 /* A merge patch that makes `data` the record of `o`, or NULL if it is that already. Call it once. */

@@ -1,6 +1,7 @@
 /* Converts the annotations of ingress-nginx to the router's policy and to the settings of backends. */
 #include "common/base.h"
 
+#include "common/separated.h"
 #include "netproxy/ingress/model/model_parts.h"
 
 #include <stdio.h>
@@ -45,7 +46,7 @@ static bool names_service(struct slice host)
 {
     (void)slice_cut(&host, '.');
     (void)slice_cut(&host, '.');
-    return nginx_is_among(host, "svc svc.cluster.local svc.cluster.local.");
+    return separated_has(SLICE("svc svc.cluster.local svc.cluster.local."), ' ', host);
 }
 
 /* The name that a Service of type ExternalName stands for. Any other host stays as it is. */

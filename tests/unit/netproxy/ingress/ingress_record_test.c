@@ -115,7 +115,7 @@ static void store(struct json *record)
 {
     SCOPED(buf_release) struct buf text = {};
     SCOPED_TEXT char *version = mem_printf("%u", ++versions);
-    const bool is_usable = host_record_is_usable(json_get(record, "data"));
+    const bool is_usable = host_record_is_usable(json_get(record, "data"), &(struct slice){});
 
     json_set_str(p.doc, json_get(record, "metadata"), "namespace", CLAIMS_NAMESPACE);
     json_set_str(p.doc, json_get(record, "metadata"), "resourceVersion", version);
@@ -370,7 +370,7 @@ static void no_tenant_causes_a_bad_line(UNUSED void **state)
         renew_pass();
         put_json(INPUT_INGRESSES, slice_str(json));
         settle();
-        assert_slice_equal(host_record_bad_line(json_get(stored_record(), "data")), "");
+        assert_true(host_record_is_usable(json_get(stored_record(), "data"), &(struct slice){}));
     }
 
     put_ingress("third", "new.test", "");
@@ -846,7 +846,7 @@ static void write_and_read_back(uint64_t seed)
     host_record_settle(&(struct host_record){.data = data}, &reader);
 
     SCOPED_TEXT char *read = owners_text(&reader);
-    if (!host_record_is_usable(data) || strcmp(printed, read) != 0)
+    if (!host_record_is_usable(data, &(struct slice){}) || strcmp(printed, read) != 0)
         fail_msg("SEED=%llu: the owners\n%sare read back as\n%s", (unsigned long long)seed, printed, read);
 }
 
