@@ -32,10 +32,20 @@ static void write_event(const struct findings *f, struct json_doc *d, const stru
     status_writer_add(f->writer, &(struct note){.id = id, .path = path, .body = buf_slice(&body), .is_event = true});
 }
 
+static bool awaits_record(const struct model *m, const struct json *ingress)
+{
+    for (size_t i = 0; i < m->problem_count; i++)
+        if (m->problems[i].object == ingress && strcmp(m->problems[i].reason, "NotRecorded") == 0)
+            return true;
+    return false;
+}
+
+/* An Ingress that gains a host keeps its address meanwhile, because the DNS of its other hosts may follow that. */
 static void write_addresses(const struct findings *f, const struct json *ingress, const struct json *wanted)
 {
     const struct json *has = json_at(ingress, "status.loadBalancer.ingress");
-    if (ingress_annotations_strictest(ingress) >= INGRESS_ANNOTATION_GUARDS_PATHS)
+    if (ingress_annotations_strictest(ingress) >= INGRESS_ANNOTATION_GUARDS_PATHS ||
+        (json_size(has) == 0 && awaits_record(f->model, ingress)))
         wanted = NULL;
     if (json_size(has) == json_size(wanted) && (json_size(has) == 0 || json_equal(has, wanted)))
         return;

@@ -113,7 +113,13 @@ step "a namespace that has filled the record under 1.2.0 leaves room for others"
 { record && seq -f 'other serves %0200g.test' 5000; } | head -c 921600 | sed '$d' >"$work/claims"
 kubectl create configmap keelson-ingress-hosts --from-file "$work/claims" --from-literal seen='1 0 0 0 0' \
     --dry-run=client -o json | kubectl -n kube-system replace -f - >/dev/null || fail "the queue"
+stop_controller
+start_ingress "$(api_url)" --address 127.0.0.1 --status-addresses 192.0.2.1
+address() { kubectl -n "$1" get ingress "$2" -o 'jsonpath={.status.loadBalancer.ingress[*].ip}'; }
+create other excess.test
 create shop late.test
 gets late.test shop
 gets other.test other
+until_output 30 "the address of a served Ingress" '^192.0.2.1$' address shop late.test
+expect "a host beyond the share, and its address" '^404$' "$(server excess.test)$(address other excess.test)"
 expect "the former lines" '^0$' "$(record | grep -cvxFf - "$work/claims")"
