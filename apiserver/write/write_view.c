@@ -6,6 +6,7 @@
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"
+#include "apiserver/kinds/network/network.h"
 #include "apiserver/write/admission_config.h"
 #include "apiserver/write/snapshot.h"
 #include "apiserver/write/write_parts.h"
@@ -128,6 +129,9 @@ static void look_up_on_loop(void *arg)
     struct cached *one = NULL;
     if (l->is_list) {
         basis_list(basis, c, &(struct selection){.namespace = l->namespace}, &page);
+        /* Classes are rarely written, and must not cross the write of a ConfigMap (admission_nginx.h). */
+        if (l->request->route.kind == &kind_ingressclass)
+            basis_range(basis, c, l->namespace, BASIS_RANGE);
     } else {
         buf_append_slice(&key, l->namespace);
         buf_append_str(&key, l->kind->namespaced ? "/" : "");

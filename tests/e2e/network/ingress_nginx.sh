@@ -78,4 +78,6 @@ expect "the class is no longer served" annotated "$(annotate keelson.io/serve-)"
 expect "a key of ingress-nginx alone" configured "$(guards kube-public edge "$ranges")"
 expect "a class that is annotated by hand" "$edge" "$(annotate keelson.io/serve=true)"
 until_output 20 "the class stays unserved" '^404$' status_of bare.test
+kubectl -n kube-public delete configmap edge >/dev/null || fail "delete"
+ingress_python class_race.py "$(api_url)" || fail "of two writes at once, exactly one is stored"
 refuse_output "the controller's log" ERROR cat "$work/ingress.log"
