@@ -18,7 +18,7 @@ const struct keelson_verb keelson_verbs[] = {
      "[--ingress] [--nginx] [--gateway-api] "
      "| " KEELSON_EPHEMERAL_USAGE,
      "start a local cluster and wait until it is Ready; --ephemeral starts a control plane for tests, which is deleted "
-     "when the command exits; with --from it is an isolated copy of a backup",
+     "when keelson or the COMMAND exits; with --from it is an isolated copy of a backup",
      "keelson up --masters 1 --nodes 1"},
     {"init", keelson_init, "make this host the first master of a new cluster", KEELSON_INIT_USAGE,
      "make this host the first master of a new cluster", "keelson init --name k8s.example.com"},
@@ -176,7 +176,7 @@ int main(int argc, char **argv)
         if (v->name == NULL || strcmp(name, v->name) != 0)
             continue;
         const int own = v->run == keelson_envtest ? MIN(argc, 3) : argc; /* its programs print their own help */
-        for (int i = 2; i < own; i++)
+        for (int i = 2; i < own && strcmp(argv[i], "--") != 0; i++)
             help |= asks_for_help(argv[i]);
         return help ? help_about(v) : v->run((struct keelson_args){argc - 1, argv + 1, NULL});
     }

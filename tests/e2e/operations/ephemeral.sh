@@ -115,7 +115,43 @@ expect "its nodes" "^simulated-0 +Ready.*simulated-1 +Ready" "$(kubectl get node
 runs_workloads kubectl
 kill "${helpers[-1]}"
 
+step "a command gets the cluster, and decides the exit code"
+expect "the output is the command's" '^namespace/default$' "$("$bin/keelson" up --ephemeral -- kubectl get ns default -o name)"
+wrapped() {
+    as_user "$bin/keelson" up --ephemeral "$@" 2>&1
+    echo "exit $?"
+}
+expect "its arguments" '^--help a b exit 7$' "$(wrapped -- sh -c 'printf "%s " "$@"; exit 7' sh --help 'a b')"
+expect "a missing command" 'cannot run /nowhere.*exit 127' "$(wrapped -- /nowhere | paste -s)"
+expect "a cluster that breaks" 'apiserver has exited.*exit 125' \
+    "$(wrapped -- sh -c 'read -r pid _ <"$KEELSON_DIR/pids/master-1.apiserver"; kill -9 "$pid"; sleep 60' | paste -s)"
+
+step "nothing of the command or of three masters stays"
+wrap_begin() { # flags…; the command leaves a detached process, and exits with 9 on SIGTERM
+    rm -f "$home/wrapped"
+    "${user[@]}" env HOME="$home" "$bin/keelson" up --ephemeral "$@" -- sh -c 'trap "exit 9" TERM
+        "$1" kill master-1 && "$1" start master-1 || exit
+        setsid sleep 600 & echo "$KEELSON_DIR $$ $!" >"$0.new" && mv "$0.new" "$0"; wait' "$home/wrapped" "$bin/keelson" &
+    wrapper=$!
+    helpers+=("$wrapper")
+    until_true 60 "the command runs" test -e "$home/wrapped"
+    read -r folder pids <"$home/wrapped"
+    pids+=" $(awk '{print $1}' "$folder"/pids/*)" port=$(jq '.members[0].portBase' "$folder/cluster.json")
+    [ "$(wc -w <<<"$pids")" = 15 ] || fail "twelve processes of masters, a load balancer and the command's two wanted: $pids"
+}
+wrap_begin --masters 3
+kill -TERM "$wrapper"
+wait "$wrapper"
+expect "the exit code after SIGTERM" '^9$' $?
+[ ! -e "$folder" ] || fail "keelson ended before its cluster had"
+until_true 10 "nothing is left" gone "$pids" "$folder" "$home/none" "$port"
+wrap_begin --masters 3
+kill -9 "$wrapper"
+until_true 10 "nothing is left after SIGKILL" gone "$pids" "$folder" "$home/none" "$port"
+
 step "bad input"
+expect "a command without --" "usage: .*-- COMMAND" "$("$bin/keelson" up --ephemeral true 2>&1)"
+expect "a command without --ephemeral" "usage: .*-- COMMAND" "$("$bin/keelson" up --dir "$home/never" -- true 2>&1)"
 touch "$home/mine"
 expect "a file that is there" "mine already exists" "$(as_user "$bin/keelson" up --ephemeral --kubeconfig "$home/mine" 2>&1)"
 expect "nodes" "0 to 5000 --nodes" "$("$bin/keelson" up --ephemeral --nodes 5001 2>&1)"

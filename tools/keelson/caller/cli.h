@@ -30,8 +30,9 @@ int cluster_open(struct keelson_args a, const struct flag *flags, const char *us
 /* cluster_open for a command whose only flag is --dir. `directory` is its default. */
 int cluster_args(struct keelson_args a, const char *usage, const char *directory, struct cluster *ret,
                  const char **ret_argument);
-/* The default of --dir: the directory of an installed host, or ".cluster". If both exist, it is a placeholder that
- * cluster_check_choice refuses. */
+#define DIRECTORY_VARIABLE "KEELSON_DIR"
+/* The default of --dir: DIRECTORY_VARIABLE, or else the directory of an installed host, or ".cluster". If these two
+ * exist, it is a placeholder that cluster_check_choice refuses. */
 const char *cluster_directory(void);
 /* The same for a command that changes nothing, or that a unit runs. If both exist, it is the installed host's. */
 const char *cluster_directory_to_read(void);

@@ -67,16 +67,21 @@ int keelson_kill(struct keelson_args a);
 /* --- shared between commands --- */
 
 #define KEELSON_EPHEMERAL_USAGE                                                                                        \
-    "up --ephemeral [--kubeconfig FILE] [--nodes N] [--from BACKUP --key KEY [--at TIME] | --from ETCD_SNAPSHOT "      \
-    "[--encryption-config FILE]]"
+    "up --ephemeral [--kubeconfig FILE] [--nodes N] [--masters N | --from BACKUP --key KEY [--at TIME] | --from " \
+    "ETCD_SNAPSHOT [--encryption-config FILE]] [-- COMMAND…]"
+#define EPHEMERAL_FAILED 125 /* with a command, the exit code for keelson's own failures, as that of env and timeout */
 struct ephemeral_options {
     const char *kubeconfig;            /* the path of a link to create to its kubeconfig; NULL: none */
     const struct source_options *from; /* the backup of which it is a copy; NULL: none */
     const struct process_plan *beside; /* a test suite's API server, whose store it uses; NULL: it has its own */
+    char *const *command;              /* runs with the cluster, which ends with it; NULL: none */
+    unsigned masters, nodes;           /* with more than one master, it is a loopback cluster with these nodes */
 };
 /* Runs a control plane that lives as long as this process, and returns after it has been removed. Returns 0 if a signal
- * or the parent's exit stopped it. A rehearsal may also return REHEARSAL_UNSAFE. */
+ * or the parent's exit stopped it, or else the command's exit code. A rehearsal may also return REHEARSAL_UNSAFE. */
 int ephemeral_up(struct cluster *c, const struct ephemeral_options *o, struct err *reterr);
+/* Creates and starts a loopback cluster in c->directory, whatever the privileges. */
+int loopback_up(struct cluster *c, unsigned masters, unsigned nodes, struct err *reterr);
 struct members_state;
 void members_print(const struct members_state *s); /* the table of masters */
 

@@ -6,7 +6,10 @@
  * this process exits with its parent.
  *
  * All ports are bound here before any process starts, and the processes inherit the sockets. So concurrent clusters
- * never collide, and a process that starts before its server waits for a response instead of retrying. */
+ * never collide, and a process that starts before its server waits for a response instead of retrying.
+ *
+ * With several masters it is an ordinary loopback cluster in such a directory, because faults kill and restart its
+ * processes. Those hold no lock, so the janitor ends them. */
 #include "common/base.h"
 #include "tools/keelson/cmd/commands.h"
 
@@ -32,6 +35,7 @@
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cluster/inherit.h"
+#include "tools/keelson/cmd/ephemeral_command.h"
 #include "tools/keelson/cmd/ephemeral_copy.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/install/wait.h"
@@ -50,7 +54,16 @@
 
 /* --- the directory --- */
 
-/* Removes the directories of clusters whose janitor was killed too. */
+static void remains_delete(const char *directory)
+{
+    struct cluster c = {0};
+    const bool is_known = cluster_load(directory, &c, NULL) == 0;
+    for (size_t i = 0; is_known && i < c.member_count; i++)
+        (void)member_end(&c, &c.members[i], SIGKILL, true, NULL); /* nothing stronger is left to try */
+    directory_remove(directory);
+}
+
+/* Removes the clusters whose janitor was killed too. */
 static void sweep(const char *base)
 {
     char pattern[600];
@@ -62,7 +75,7 @@ static void sweep(const char *base)
         struct stat st;
         int fd = open(found.gl_pathv[i], O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
         if (fd >= 0 && fstat(fd, &st) == 0 && st.st_uid == geteuid() && flock(fd, LOCK_EX | LOCK_NB) == 0)
-            directory_remove(found.gl_pathv[i]);
+            remains_delete(found.gl_pathv[i]);
         if (fd >= 0)
             (void)close(fd);
     }
@@ -166,7 +179,7 @@ static pid_t janitor_start(const struct cluster *c, const char *kubeconfig)
     while (fd >= 0 && flock(fd, LOCK_EX) != 0 && errno == EINTR) {
     }
     link_remove(kubeconfig, c->directory);
-    directory_remove(c->directory);
+    remains_delete(c->directory);
     _exit(0);
 }
 
@@ -289,40 +302,68 @@ static int start(const struct cluster *c, enum stage stage, struct inherited *h,
     return rv;
 }
 
-/* Waits for a signal, or for the parent or a process to exit. The last case is an error with the process's last log
- * lines. */
-static int wait_end(const struct cluster *c, int parent, struct err *reterr)
+/* --- serving --- */
+
+/* Who uses the cluster, and so decides when it ends. */
+struct use {
+    const char *kubeconfig;
+    char *const *command;
+    int parent, output; /* a pidfd or -1; the command's standard output */
+};
+
+enum { WATCH_SIGNALS, WATCH_PARENT, WATCH_WARDEN, WATCH_PROCESSES, WATCHES = WATCH_PROCESSES + KEELSON_PROCESSES_MAX };
+
+static int signals_block(void)
 {
-    struct process_plan plans[KEELSON_PROCESSES_MAX];
-    struct pollfd fds[2 + KEELSON_PROCESSES_MAX];
-    sigset_t ends;
-    const struct member *m = &c->members[0];
-    const size_t count = plan_processes(c, m, plans);
-    int rv = 0;
-    (void)sigemptyset(&ends);
-    (void)sigaddset(&ends, SIGINT);
-    (void)sigaddset(&ends, SIGTERM);
-    (void)sigaddset(&ends, SIGHUP);
-    (void)sigprocmask(SIG_BLOCK, &ends, NULL);
-    fds[0] = (struct pollfd){.fd = signalfd(-1, &ends, SFD_CLOEXEC), .events = POLLIN};
-    fds[1] = (struct pollfd){.fd = parent, .events = POLLIN};
-    for (size_t i = 0; i < count; i++) {
+    static const int all[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
+    sigset_t set;
+    (void)sigemptyset(&set);
+    for (size_t i = 0; i < ARRAY_LEN(all); i++)
+        (void)sigaddset(&set, all[i]);
+
+    (void)sigprocmask(SIG_BLOCK, &set, NULL);
+    return signalfd(-1, &set, SFD_CLOEXEC);
+}
+
+static int exit_watch(int pid) { return pid > 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1; }
+
+static int process_lost(const struct cluster *c, const char *name, struct err *reterr)
+{
+    SCOPED(buf_release) struct buf tail = {0};
+    log_tail(c, &c->members[0], name, 5, &tail);
+    return err_set(reterr, ERR_UNAVAILABLE, "%s has exited, so the cluster was stopped; its last log lines:\n%s", name,
+                   tail.size == 0 ? "(none)" : tail.data);
+}
+
+/* Waits until the parent or the command exits. Without a command, whose `warden` has no pid then, a signal ends the
+ * wait too. It is an error if a process of the only master exits. */
+static int wait_end(const struct cluster *c, int signals, int parent, const struct warden *warden, struct err *reterr)
+{
+    struct pollfd fds[WATCHES] = {{.fd = signals}, {.fd = parent}, {.fd = exit_watch(warden->pid)}};
+    const char *names[WATCHES];
+    size_t count = WATCH_PROCESSES;
+    for (struct process_iterator i = plan_iterate(c, &c->members[0]); c->masters == 1 && plan_next(&i); count++) {
         int pid = 0;
-        const bool runs = process_state(c, m, plans[i].name, &pid) == PROCESS_RUNNING;
-        fds[2 + i] = (struct pollfd){.fd = runs ? (int)syscall(SYS_pidfd_open, pid, 0) : -1, .events = POLLIN};
+        names[count] = i.name;
+        fds[count].fd = process_state(c, i.member, i.name, &pid) == PROCESS_RUNNING ? exit_watch(pid) : -1;
     }
-    while (poll(fds, 2 + count, -1) < 0 && errno == EINTR) {
+    for (size_t i = 0; i < count; i++)
+        fds[i].events = POLLIN;
+
+    for (;;) {
+        struct signalfd_siginfo signal;
+        if (poll(fds, count, -1) < 0 && errno != EINTR)
+            return err_set_errno(reterr, errno, "wait for the cluster's end");
+
+        const bool is_signaled = fds[WATCH_SIGNALS].revents != 0 && read(signals, &signal, sizeof signal) > 0;
+        if (fds[WATCH_PARENT].revents != 0 || fds[WATCH_WARDEN].revents != 0 || (is_signaled && warden->pid == 0))
+            return 0;
+        if (is_signaled)
+            warden_signal(warden, &signal);
+        for (size_t i = WATCH_PROCESSES; i < count; i++)
+            if (fds[i].revents != 0)
+                return process_lost(c, names[i], reterr);
     }
-    for (size_t i = 0; i < count; i++) {
-        if (rv == 0 && fds[0].revents == 0 && fds[1].revents == 0 && fds[2 + i].revents != 0) {
-            SCOPED(buf_release) struct buf tail = {0};
-            log_tail(c, m, plans[i].name, 5, &tail);
-            rv = err_set(reterr, ERR_UNAVAILABLE, "%s has exited, so the cluster was stopped; its last log lines:\n%s",
-                         plans[i].name, tail.size == 0 ? "(none)" : tail.data);
-        }
-        plan_release(&plans[i]);
-    }
-    return rv;
 }
 
 /* Sets *ret to -1 if there is no parent to watch, as for the first process of a container. */
@@ -333,28 +374,41 @@ static int watch_parent(int *ret, struct err *reterr)
     return getppid() == parent ? 0 : err_set(reterr, ERR_CANCELED, "the parent process has exited");
 }
 
-static int serve(const struct cluster *c, struct inherited *inherited, const char *kubeconfig, int parent,
-                 struct err *reterr)
+static int start_pods(const struct cluster *c, struct inherited *inherited, struct err *reterr)
 {
     int rv = c->local.is_copy ? copy_list_nodes(c, reterr) : 0;
     if (rv == 0)
         rv = start(c, STAGE_PODS, inherited, reterr);
-    if (rv == 0 && c->local.simulated > 0)
-        rv = simulated_nodes_await(c, reterr);
-    if (rv == 0)
-        rv = link_make(kubeconfig, c->directory, reterr);
+    return rv == 0 && c->local.simulated > 0 ? simulated_nodes_await(c, reterr) : rv;
+}
+
+/* Returns the command's exit code, or 0 without one. */
+static int serve(const struct cluster *c, const struct use *u, struct err *reterr)
+{
+    const int signals = signals_block();
+    struct warden warden = {0};
+    int rv = link_make(u->kubeconfig, c->directory, reterr);
     if (rv != 0)
         return rv;
 
     char endpoint[64];
     plan_endpoint(c, endpoint, sizeof endpoint);
-    (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n", endpoint, c->directory);
+    if (u->command == NULL)
+        (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n", endpoint, c->directory);
     (void)fflush(stdout);
-    return wait_end(c, parent, reterr);
+    if (u->command == NULL)
+        return wait_end(c, signals, u->parent, &warden, reterr);
+
+    rv = warden_start(u->command, c->directory, u->output, &warden, reterr);
+    if (rv != 0)
+        return rv;
+    rv = wait_end(c, signals, u->parent, &warden, reterr);
+    const int code = warden_end(&warden);
+    return rv == 0 ? code : rv;
 }
 
 /* `from` is NULL unless the cluster is a copy. */
-static int run(struct cluster *c, struct inherited *inherited, struct source *from, const char *kubeconfig, int parent,
+static int run(struct cluster *c, struct inherited *inherited, struct source *from, const struct use *u,
                struct err *reterr)
 {
     unsigned base = 0;
@@ -381,9 +435,9 @@ static int run(struct cluster *c, struct inherited *inherited, struct source *fr
     const bool rehearses = from != NULL && from->foreign;
     if (rv == 0 && rehearses)
         rv = rehearsal_run(from, c, reterr);
-    if (rv >= 0 && (!rehearses || kubeconfig != NULL)) {
-        const int served = serve(c, inherited, kubeconfig, parent, reterr);
-        rv = served < 0 ? served : rv;
+    if (rv >= 0 && (!rehearses || u->kubeconfig != NULL || u->command != NULL)) {
+        const int started = start_pods(c, inherited, reterr), served = started == 0 ? serve(c, u, reterr) : started;
+        rv = served < 0 || u->command != NULL ? served : rv;
     }
 
     (void)member_end(c, &c->members[0], SIGKILL, true,
@@ -393,13 +447,36 @@ static int run(struct cluster *c, struct inherited *inherited, struct source *fr
     return rv;
 }
 
+static int run_masters(struct cluster *c, const struct ephemeral_options *o, const struct use *u, struct err *reterr)
+{
+    SCOPED_TEXT char *given = mem_strdup(c->store_arguments);
+    if (snprintf(c->store_arguments, sizeof c->store_arguments, KEELSON_SMALL_STORE " %s", given) >=
+        (int)sizeof c->store_arguments)
+        return err_set(reterr, ERR_BAD_REQUEST, "--store-arguments is too long");
+
+    const int rv = loopback_up(c, o->masters, o->nodes, reterr);
+    return rv == 0 ? serve(c, u, reterr) : rv;
+}
+
+/* With a command, the standard output is the command's alone. */
+static int output_divert(int *ret, struct err *reterr)
+{
+    *ret = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    if (*ret < 0 || dup2(STDERR_FILENO, STDOUT_FILENO) < 0)
+        return err_set_errno(reterr, errno, "keep the standard output for the command");
+    return 0;
+}
+
 int ephemeral_up(struct cluster *c, const struct ephemeral_options *o, struct err *reterr)
 {
     const char *kubeconfig = o->kubeconfig;
-    struct source source = {0};
+    struct source source = {0}, *source_or_none = o->from != NULL ? &source : NULL;
     struct inherited inherited = {.parent_pid = (int)getpid(), .beside = o->beside};
     char link[4096 + 600];
-    int parent = -1, rv = watch_parent(&parent, reterr);
+    struct use u = {.command = o->command};
+    int rv = watch_parent(&u.parent, reterr);
+    if (rv == 0 && o->command != NULL)
+        rv = output_divert(&u.output, reterr);
     if (kubeconfig != NULL) { /* made absolute, because it may be removed from another directory */
         char *here = kubeconfig[0] == '/' ? NULL : getcwd(NULL, 0);
         (void)snprintf(link, sizeof link, "%s%s%s", here == NULL ? "" : here, here == NULL ? "" : "/", kubeconfig);
@@ -422,12 +499,13 @@ int ephemeral_up(struct cluster *c, const struct ephemeral_options *o, struct er
         return rv;
     }
     const pid_t janitor = janitor_start(c, kubeconfig);
-    rv = run(c, &inherited, o->from != NULL ? &source : NULL, kubeconfig, parent, reterr);
+    u.kubeconfig = kubeconfig;
+    rv = o->masters > 1 ? run_masters(c, o, &u, reterr) : run(c, &inherited, source_or_none, &u, reterr);
     source_close(&source);
     (void)close(inherited.lock);
     if (janitor > 0)
         (void)waitpid(janitor, NULL, 0);
     link_remove(kubeconfig, c->directory); /* in case the janitor did not start or was killed */
-    directory_remove(c->directory);
+    remains_delete(c->directory);
     return rv;
 }

@@ -91,12 +91,9 @@ static int plan_make(struct cluster *c, unsigned masters, unsigned nodes, struct
 {
     uint64_t ids[KEELSON_MASTERS_MAX + 2];
     struct buf routes = {0};
-    int rv = network_choose(c, nodes, reterr);
-    if (rv != 0)
-        return rv;
     c->local.dns_relay = c->local.networked && !c->ipv6 && uplink_wants_dns_relay();
     plan_tag(c->directory, c->tag);
-    rv = random_bytes(ids, sizeof ids, reterr);
+    int rv = random_bytes(ids, sizeof ids, reterr);
     if (rv != 0)
         return rv;
     rv = programs_find(c, reterr);
@@ -260,8 +257,25 @@ static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, s
     return rv;
 }
 
+int loopback_up(struct cluster *c, unsigned masters, unsigned nodes, struct err *reterr)
+{
+    return up(c, masters, nodes, false, reterr);
+}
+
+/* Returns the words after "--", and leaves `a` with those before. NULL: there is no "--". */
+static char *const *command_cut(struct keelson_args *a)
+{
+    for (int i = 1; i < a->argc; i++)
+        if (strcmp(a->argv[i], "--") == 0) {
+            a->argc = i;
+            return a->argv + i + 1;
+        }
+    return NULL;
+}
+
 int keelson_up(struct keelson_args a)
 {
+    char *const *command = command_cut(&a);
     const char *directory = NULL, *roles = "", *arguments = "", *api_arguments = "", *ingress_arguments = "",
                *kubeconfig = NULL;
     struct source_options from = {0};
@@ -269,7 +283,7 @@ int keelson_up(struct keelson_args a)
     bool ephemeral = false;
     struct cluster c = {.kept = true}, old = {0};
     const struct flag flags[] = {
-        {.name = "masters", .type = FLAG_INT, .target = &masters, .help = "number of masters: 1, 3 or 5; default: 3"},
+        {.name = "masters", .type = FLAG_INT, .target = &masters, .help = "number of masters: 1, 3 or 5; default: 3, and 1 with --ephemeral"},
         {.name = "nodes",
          .type = FLAG_INT,
          .target = &nodes,
@@ -278,8 +292,8 @@ int keelson_up(struct keelson_args a)
         {.name = "ephemeral",
          .type = FLAG_BOOL,
          .target = &ephemeral,
-         .help = "run one master in memory, for tests; the command stays in the foreground, and the "
-                 "cluster is deleted when it exits"},
+         .help = "run a cluster in memory, for tests; keelson stays in the foreground, and deletes the cluster when it "
+                 "exits, or when the COMMAND after -- does"},
         {.name = "kubeconfig",
          .type = FLAG_TEXT,
          .target = &kubeconfig,
@@ -359,29 +373,35 @@ int keelson_up(struct keelson_args a)
     c.ingress |= c.ingress_nginx || c.gateway_api || ingress_arguments[0] != '\0';
     c.kept &= !ephemeral;
     if (ephemeral && (directory != NULL || c.local.balances || c.local.static_masters || c.dual_stack || c.ipv6 ||
-                      c.ingress || (masters != NOT_GIVEN && masters != 1))) {
+                      c.ingress)) {
         (void)fprintf(
             stderr,
-            "keelson: an ephemeral cluster has one master, no real nodes and a temporary directory: omit --masters, "
+            "keelson: an ephemeral cluster has no real nodes, and a temporary directory: omit "
             "--load-balancer, --static-masters, --dual-stack, --ipv6, --ingress and --dir\n");
         return 2;
     }
     if (from.backup == NULL ? from.key != NULL || from.at != NULL || from.archive != NULL || from.encryption != NULL
                             : !ephemeral)
         return complain_usage(KEELSON_EPHEMERAL_USAGE);
-    if (ephemeral && nodes != NOT_GIVEN && (nodes < 0 || nodes > KEELSON_SIMULATED_MAX)) {
+    const bool is_single = ephemeral && (masters == NOT_GIVEN || masters == 1);
+    if ((command != NULL && (!ephemeral || command[0] == NULL)) || (from.backup != NULL && !is_single) ||
+        (ephemeral && stray))
+        return complain_usage(KEELSON_EPHEMERAL_USAGE);
+    if (is_single && nodes != NOT_GIVEN && (nodes < 0 || nodes > KEELSON_SIMULATED_MAX)) {
         (void)fprintf(stderr, "keelson: an ephemeral cluster has 0 to %d --nodes\n", KEELSON_SIMULATED_MAX);
         return 2;
     }
-    c.local.simulated = ephemeral && nodes != NOT_GIVEN ? (unsigned)nodes : 0;
+    c.local.simulated = is_single && nodes != NOT_GIVEN ? (unsigned)nodes : 0;
     if (!ephemeral && kubeconfig != NULL) {
         (void)fprintf(stderr,
                       "keelson: --kubeconfig requires --ephemeral; other clusters have admin.kubeconfig in --dir\n");
         return 2;
     }
     const int64_t given_masters = masters, given_nodes = nodes;
-    masters = ephemeral ? 1 : masters == NOT_GIVEN ? 3 : masters;
-    nodes = ephemeral ? 0 : nodes == NOT_GIVEN ? 2 : nodes;
+    if (masters == NOT_GIVEN)
+        masters = ephemeral ? 1 : 3;
+    if (nodes == NOT_GIVEN || is_single)
+        nodes = ephemeral ? 0 : 2;
     if (stray || strlen(roles) >= sizeof c.local.store_roles || strlen(arguments) >= sizeof c.store_arguments ||
         strlen(api_arguments) >= sizeof c.apiserver_arguments ||
         strlen(ingress_arguments) >= sizeof c.ingress_arguments || masters < 1 || masters > KEELSON_MASTERS_MAX ||
@@ -400,9 +420,12 @@ int keelson_up(struct keelson_args a)
     (void)snprintf(c.apiserver_arguments, sizeof c.apiserver_arguments, "%s", api_arguments);
     loopback_raise();
     if (ephemeral) {
-        const struct ephemeral_options o = {.kubeconfig = kubeconfig, .from = from.backup != NULL ? &from : NULL};
+        const struct ephemeral_options o = {.kubeconfig = kubeconfig, .from = from.backup != NULL ? &from : NULL, .command = command, .masters = (unsigned)masters, .nodes = (unsigned)nodes};
         const int code = ephemeral_up(&c, &o, &err);
-        return code < 0 ? complain(&err) : code;
+        if (code >= 0)
+            return code;
+        const int usual = complain(&err);
+        return command != NULL ? EPHEMERAL_FAILED : usual;
     }
     int rv = directory_prepare(directory == NULL ? ".cluster" : directory, &c, &err);
     if (rv == 0)
@@ -424,7 +447,10 @@ int keelson_up(struct keelson_args a)
         return complain(&err);
     if (rv == 0)
         c = old;
-    rv = up(&c, (unsigned)masters, (unsigned)nodes, rv == 0, &err);
+    const bool known = rv == 0;
+    rv = known ? 0 : network_choose(&c, (unsigned)nodes, &err);
+    if (rv == 0)
+        rv = up(&c, (unsigned)masters, (unsigned)nodes, known, &err);
     if (rv < 0)
         return complain(&err);
     plan_endpoint(&c, endpoint, sizeof endpoint);

@@ -205,7 +205,7 @@ static void plan_raftstore(const struct cluster *c, const struct member *m, stru
     if (m->kind == MEMBER_WITNESS)
         arg(p, "--witness");
     if (c->local.inherited != NULL) /* the data is deleted with the cluster, and is often in memory */
-        extra_arguments(p, m, "--unsafe-no-fsync --segment-bytes 1m --space-floor 16m");
+        extra_arguments(p, m, "--unsafe-no-fsync " KEELSON_SMALL_STORE);
     /* The API server caches the data, a backup's check loads the state again, and the masters of a local cluster share
      * their host. */
     variable(p, "KEELSON_STORE_MEMORY_PERCENT=%u", 33 / MAX(c->masters, 1u));

@@ -10,6 +10,7 @@
 #define KEELSON_PROCESSES_MAX 5 /* per member */
 #define KEELSON_ARGS_MAX 256
 #define KEELSON_VARIABLES_MAX 24
+#define KEELSON_SMALL_STORE "--segment-bytes 1m --space-floor 16m" /* arguments of a store whose files are in memory */
 
 struct process_plan {
     const char *name; /* "apiserver" */
