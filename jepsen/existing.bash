@@ -3,6 +3,7 @@
 #
 # The namespace is created first and deleted last. It therefore also keeps a second run out, and tells `keelson chaos heal` that a
 # run has left something behind. Without its label, neither it nor the keys are touched.
+. "$nemesis/api.bash"
 scope=keelson-chaos # the namespace, and the first segment of the store's keys
 namespace_path=/api/v1/namespaces/$scope
 timer_grace=15 # seconds by which a host's timer waits longer than the controlling machine
@@ -39,22 +40,7 @@ describe_hosts() { # host…
     for name in "$@"; do printf '%s (%s, %s)\n' "$name" "${role[$name]/,/ and }" "${address[$name]}"; done | paste -sd';' | sed 's/;/, /g'
 }
 
-api_urls() {
-    local name
-    for name in "${members[@]}"; do [ "${role[$name]}" = witness ] || echo "https://$(host_port "$name" "${api_port[$name]}")"; done
-}
-api() { # method, path, arguments of curl… → $api_status and $api_body, from the first master that decides
-    local url
-    for url in $(api_urls); do
-        api_body=$("${observer[@]}" curl -sSg --noproxy '*' -m 5 "${api_flags[@]:0:3}" "${api_flags[3]//:/\\:}" "${api_flags[@]:4}" \
-            -X "$1" -w '\n%{http_code}' "${@:3}" "$url$2" 2>&1)
-        api_status=${api_body##*$'\n'} api_body=${api_body%$'\n'*}
-        [[ $api_status != [24]* ]] || break
-    done
-    [[ $api_status == 2* ]]
-}
-api_create() { api POST "$1" -H 'Content-Type: application/yaml' --data-binary "$2"; }         # collection, YAML
-api_values() { grep -oE "\"$1\": ?\"?[A-Za-z0-9._-]+" <<<"$api_body" | sed -E 's/.*: ?"?//'; } # field name
+api_create() { api POST "$1" -H 'Content-Type: application/yaml' --data-binary "$2"; } # collection, YAML
 api_writes() { api PATCH $namespace_path -H 'Content-Type: application/merge-patch+json' -d "{\"metadata\":{\"annotations\":{\"keelson.io/probe\":\"$EPOCHREALTIME\"}}}"; }
 
 await() { # seconds, command…

@@ -55,7 +55,7 @@ chmod -R a+rX,go-w "$doc" "$lib/haproxy"
 install "$here/envtest/etcd" "$here/envtest/kubectl" "$lib/envtest/"
 install "$here/envtest/etcd" "$lib/envtest/kube-apiserver"
 
-(cd "$here/.." && cp --remove-destination --parents jepsen/{run,chaos,existing.bash,README.md,nemesis/*,load/*.yaml} "$lib/")
+(cd "$here/.." && cp --remove-destination --parents jepsen/{run,chaos,existing.bash,probes.bash,README.md,nemesis/*,load/*.yaml} "$lib/")
 install ${STRIP:+-s --strip-program="${toolchain}strip"} -D -t "$lib/jepsen/faults" "$bin"/../faults/{*.so,powercut,packets}
 chmod -R a+rX,go-w "$lib/jepsen"
 install -D -t "$lib/tools" "$here/stop_pods"

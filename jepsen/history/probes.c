@@ -21,6 +21,13 @@ static struct write_probe *probe_named(struct write_probes *p, struct slice name
     return &p->list[p->count++];
 }
 
+enum probe_kind write_probe_kind(const struct write_probe *probe)
+{
+    if (slice_is(probe->name, PROBE_CONTROLLERS) || slice_is(probe->name, PROBE_SCHEDULER))
+        return PROBE_OF_LEADERS;
+    return slice_has_prefix(probe->name, SLICE(PROBE_PODS)) ? PROBE_OF_PODS : PROBE_OF_HOSTS;
+}
+
 static bool read_line(struct write_probes *p, struct slice line, double began_s)
 {
     struct slice time = slice_cut(&line, '\t');

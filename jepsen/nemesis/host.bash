@@ -63,6 +63,30 @@ delay_syncs() { # pid, microseconds
     done
 }
 
+# A container's processes are those whose cgroup has its ID in the path.
+container_pids() { # container's ID…
+    grep -lsF "$(printf '%s\n' "$@")" /proc/[0-9]*/cgroup | cut -d/ -f3
+}
+
+# Repeats the signal until all processes obey, because one may fork meanwhile. Returns 4 if none runs.
+containers_signal() { # KILL, STOP or CONT; container's ID…
+    signal=$1 tries=200
+    shift
+    pids=$(container_pids "$@")
+    [ -n "$pids" ] || return 4
+    while [ -n "$pids" ]; do
+        # shellcheck disable=SC2086 # numbers
+        kill -s "$signal" $pids 2>/dev/null
+        [ "$signal" != CONT ] || return 0
+        [ $((tries -= 1)) -gt 0 ] || return 1
+        sleep 0.02
+        pids=$(for pid in $(container_pids "$@"); do
+            grep -qsE '^State:.[^TtZX]' "/proc/$pid/status" && echo "$pid"
+        done)
+    done
+    return 0
+}
+
 # Prints the first of the programs that is missing.
 missing() {
     for program in "$@"; do command -v "$program" >/dev/null || { echo "$program" && return; }; done
@@ -84,6 +108,7 @@ probe() { # HOST:PORT…
 }
 
 # Starts a timer, and then the fault. The timer counts from when the fault is in place, so it cannot fire before.
+# With 0 seconds it has no process, and only `fire` runs it.
 guard() { # directory, MEMBER@FAULT, seconds, yes to prefer systemd, shell text that undoes the fault, command…
     directory=$1 name=$2 timer=$1/$2@$(date +%s%N).timer
     (umask 077 && mkdir -p "$directory") && exec 8>"$directory/$name.lock" && flock -w 30 8 || return 5
@@ -105,7 +130,9 @@ while [ -e "\$0" ]; do
 done
 END
     # A unit survives a logout that kills the session's processes.
-    if [ "$4" != yes ] || [ ! -d /run/systemd/system ] ||
+    if [ "$3" = 0 ]; then
+        : >"$timer.armed"
+    elif [ "$4" != yes ] || [ ! -d /run/systemd/system ] ||
         ! systemd-run --quiet --collect --description="keelson chaos: heals $name" --setenv=PATH="$PATH" -p KillMode=process /bin/sh "$timer" wait 8>&-; then
         setsid sh "$timer" wait </dev/null >/dev/null 2>&1 8>&- &
     fi

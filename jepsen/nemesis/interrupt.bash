@@ -94,7 +94,7 @@ fill() { # name, number of values with 48 KiB of entropy each
         rs_endpoints=$(endpoints "$lead") rs shell >/dev/null
 }
 has_compacted() { (($(state_field "$lead" first || echo 0) > $1)) || { fill more 1 && false; }; } # index
-received() { on "$1" find "${data[$1]}" -name snapshot.incoming -size +0 -newer "$state/$fault.active" -printf '%s\n' | grep .; }
+received() { on "$1" find "${data[$1]}" -name snapshot.incoming -size +0 -newer "$state/$instance.active" -printf '%s\n' | grep .; }
 # The receiver accepts 1 MiB of a snapshot that has at least 1.5 MiB. After that, only small packets such as heartbeats pass.
 interrupt_snapshot() {
     local receiver=${followers[0]} last bytes limit='meta length > 600 quota over 1 mbytes drop'
@@ -121,7 +121,7 @@ interrupt() {
     *:kill:leader | *:kill:follower | *:kill:all | *:partition:leader | *-snapshot:partition:follower) ;;
     *) wrong_use "$variant cannot have --by $by with --member $who" ;;
     esac
-    [ -z "$inventory_file" ] && [ "${#members[@]}" -ge 3 ] || cannot "$variant needs a cluster of keelson up with at least three members"
+    [ -n "$local_cluster" ] && [ "${#members[@]}" -ge 3 ] || cannot "$variant needs a cluster of keelson up with at least three members"
     [[ -z $loopback || $variant != *-snapshot ]] || cannot "$variant needs nft, which a loopback cluster cannot use"
     apart "${members[@]}"
     lead=$(leader) || die 1 "the cluster has no leader: nothing was done"

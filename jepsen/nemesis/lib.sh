@@ -3,19 +3,20 @@
 #
 # The way back: before a script does anything it writes the command that undoes it to $state/FAULT.undo. Stopping a fault runs these
 # lines, last first; each may run any number of times. A script killed at any point has therefore left what `heal` needs.
-# $state/FAULT.active holds "starting WORDS" and then "active WORDS"; $state/timeline one line per thing done.
+# $state/FAULT.active holds "starting WORDS" and then "active WORDS"; $state/timeline one line per thing done. FAULT is the
+# script's name, and "@ID" after it with --id. tools/keelson/health/injected.c reads these files too.
 #
 # With --for SECONDS, each step is preceded by a timer on its host, which undoes it without this machine (host.bash).
 #
 # A fault script defines usage(), fault_start() and its undo functions, and ends with: main "$@". In $timed it lists the variants
-# whose steps are all `guarded`; the others refuse --for.
+# whose steps are all `guarded`; the others refuse --for. It may define fault_check(), which refuses without changing anything.
 # Exit codes: 0 done, 1 failed, 2 wrong use, 3 (status) a fault is active, 4 this machine or cluster cannot have that fault.
 set -uo pipefail
 export LC_NUMERIC=C # $EPOCHREALTIME has the locale's decimal mark
 [ -z "${LC_ALL:-}" ] || LC_ALL=C.UTF-8
 nemesis=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 repository=$(cd "$nemesis/../.." && pwd)
-fault=$(basename "$0")
+fault=$(basename "$0") instance=$fault
 bin=${KEELSON_BIN:-$repository/build/bin}
 [ -n "${KEELSON_BIN:-}" ] || [ ! -f "$repository/keelson" ] || bin=$repository # installed next to the programs
 host_script=$(<"$nemesis/host.bash")
@@ -24,13 +25,19 @@ if [ -d "$carried" ]; then PATH+=:$carried; else carried=''; fi
 observer_gid=27566
 run_directory=/run/keelson-chaos
 declare -A address peer_port client_port api_port http netns device via pid_file data start_command option=()
-declare -A role networks self unit keeper timers
+declare -A role networks self unit keeper timers agent
 # $hosts has all names, $members those with a store, and $nodes those that run pods.
+. "$nemesis/catalog.bash"
 hosts=() members=() nodes=() variant='' rsctl_flags=() api_flags=() inventory_file='' timed='' observer=() draws=0
-balancer_url='' virtual_url=''
+balancer_url='' virtual_url='' keelson_program='' state='' chosen=() targets=() simulated=() said_last=''
+local_cluster='' # the directory of a cluster of keelson up
+is_installed=''  # keelson has written the inventory for installed hosts
+only=''          # the one process that member_start starts; by default all that do not run
+timer_name=store
 loopback='' # for a loopback cluster: the directory that controls its preloaded libraries
 
 say() { # what was done: one line, and one of the timeline
+    said_last=$*
     printf '%s: %s\n' "$fault" "$*"
     printf '%s %s %s\n' "$(date +%s.%N)" "$fault" "$*" >>"$state/timeline"
 }
@@ -67,13 +74,16 @@ inventory_load() { # file
         for word in "${words[@]}"; do
             key=${word%%=*}
             decode "${word#*=}" && value=$decoded
-            case $key in name | tls | kube | loopback | balancer | virtual | encoding | \#*) ;; *) [ -n "$name" ] || die 2 "$1: each line must begin with name=, tls=, kube= or encoding=: $line" ;; esac
+            case $key in name | tls | kube | loopback | balancer | virtual | encoding | cluster | state | keelson | \#*) ;; *) [ -n "$name" ] || die 2 "$1: each line must begin with name=, tls=, kube= or encoding=: $line" ;; esac
             case $key in
             \#*) break ;;
             encoding) [ "$value" = percent ] || die 2 "$1: $word: the only encoding is percent"; encoded=1 ;;
             balancer) balancer_url=$value ;;
             virtual) virtual_url=$value ;;
             loopback) loopback=$value ;;
+            cluster) local_cluster=$value state=$value/nemesis ;;
+            state) state=$value is_installed=1 ;;
+            keelson) keelson_program=$value ;;
             tls | kube)
                 decode_list , "${word#*=}"
                 list=(--cacert "${list[0]:-}" --cert "${list[1]:-}" --key "${list[2]:-}")
@@ -86,9 +96,9 @@ inventory_load() { # file
                 hosts+=("$name")
                 peer_port[$name]=2380 client_port[$name]=2379 api_port[$name]=6443 netns[$name]=- device[$name]=eth0 via[$name]='' http[$name]=''
                 pid_file[$name]='' data[$name]='' start_command[$name]='' role[$name]=master networks[$name]='' self[$name]=''
-                unit[$name]='' keeper[$name]='' timers[$name]=$run_directory
+                unit[$name]='' keeper[$name]='' timers[$name]=$run_directory agent[$name]=''
                 ;;
-            role) [[ $value =~ ^(master|witness|node|master,node)$ ]] || die 2 "$1: $word: must be master, witness, node or master,node"; role[$name]=$value ;;
+            role) [[ $value =~ ^(master|witness|node|master,node|simulated)$ ]] || die 2 "$1: $word: must be master, witness, node or master,node"; role[$name]=$value ;;
             address) [[ $value =~ ^[][A-Za-z0-9.:-]+$ ]] || die 2 "$1: $word is not an address"; address[$name]=${value//[][]/} ;;
             networks) [[ $value =~ ^[0-9a-f.:/,]*$ ]] || die 2 "$1: $word: must be addresses or CIDRs"; networks[$name]=${value//,/ } ;;
             peer) peer_port[$name]=$value ;;
@@ -100,6 +110,7 @@ inventory_load() { # file
             via) decode_list + "${word#*=}"; via[$name]=$(quoted "${list[@]}"); via[$name]=${via[$name]/#\'ssh\' \'-n\'/ssh} ;; # commands are its input
             self) [ "$value" != yes ] || self[$name]=yes observer=(setpriv --regid "$observer_gid" --keep-groups) ;;
             pid) pid_file[$name]=$value ;;
+            agent) agent[$name]=$value ;;
             unit) unit[$name]=$value ;;
             keeper) keeper[$name]=$value ;;
             timers) timers[$name]=$value ;;
@@ -110,6 +121,7 @@ inventory_load() { # file
         done
         [ -n "$name" ] || continue
         [ -n "${address[$name]:-}" ] || die 2 "$1: $name has no address="
+        [ "${role[$name]}" != simulated ] || { simulated+=("$name") && unset 'hosts[-1]' && continue; }
         [ "${role[$name]}" = node ] || members+=("$name")
         [[ ${role[$name]} != *node ]] || nodes+=("$name")
     done <"$1"
@@ -119,18 +131,16 @@ inventory_load() { # file
 
 cluster_load() { # folder with cluster.json, made by keelson up
     local text name
-    # The directory `nemesis`, which these scripts create, would stop an installed host's supervisor and its backups.
     ! grep -q '"installed": *{' "$1/cluster.json" ||
         die 2 "$1 belongs to an installed host: use keelson chaos, or save the output of keelson chaos inventory in another directory and give --inventory FILE"
     text=$("$bin/keelson" chaos inventory --dir "$1") || exit 1
     inventory_load <(echo "$text")
-    for name in "${members[@]}"; do keeper[$name]=''; done # that directory already keeps the supervisor from restarting them
     name=${netns[${members[0]}]}
     [ "$name" = - ] || [ -e "/run/netns/$name" ] || die 1 "the cluster in $1 is down: start it with keelson up"
 }
 
 cluster_open() {
-    local folder=${CLUSTER_DIR:-$repository/.cluster}
+    local folder=${CLUSTER_DIR:-${KEELSON_DIR:-$repository/.cluster}}
     if [ -n "$inventory_file" ]; then
         [ -r "$inventory_file" ] || die 2 "cannot read the inventory $inventory_file"
         folder=$(cd "$(dirname "$inventory_file")" && pwd)
@@ -140,7 +150,7 @@ cluster_open() {
         folder=$(cd "$folder" && pwd)
         cluster_load "$folder"
     fi
-    cluster=$folder state=$folder/nemesis faults=${NEMESIS_FAULTS:-$bin/../faults}
+    cluster=${local_cluster:-$folder} state=${state:-$folder/nemesis} faults=${NEMESIS_FAULTS:-$bin/../faults}
     [ -n "${NEMESIS_FAULTS:-}" ] || [ ! -e "$repository/jepsen/faults/disk.so" ] || faults=$repository/jepsen/faults
     controls=${loopback:-$state}
     mkdir -p "$state" ${loopback:+"$loopback/cuts"} || die 1 "cannot create $state"
@@ -177,9 +187,11 @@ requires() { # member, program…
         cannot "cannot run commands on $1 (${address[$1]}): ${said%$'\r'}"
     [ "${said##*$'\n'}" = nothing ] || cannot "$1 has no program ${said##*$'\n'}: install it there"
 }
+is_timed() { [[ " $timed " == *" $variant "* ]]; }
 guarded() { # member, name of the fault, shell text that undoes it, command or function of host.bash…
-    [ -n "${option[for]:-}" ] || { host "$1" "${@:4}"; return $?; }
-    host "$1" guard "${timers[$1]}" "${1:0:150}@$2" "$(number for 0 1 999999)" "$([ "${timers[$1]}" != $run_directory ] || echo yes)" "${@:3}"
+    # On installed hosts it leaves a timer that does not run, by which any master can heal the fault.
+    [ -n "${option[for]:-}" ] || { [ -n "$is_installed" ] && is_timed; } || { host "$1" "${@:4}"; return $?; }
+    host "$1" guard "${timers[$1]}" "${1:0:150}@$2" "$(number for 0 0 999999)" "$([ "${timers[$1]}" != $run_directory ] || echo yes)" "${@:3}"
     local code=$?
     [ $code != 5 ] || cannot "cannot start a healing timer in ${timers[$1]} on $1"
     return $code
@@ -231,15 +243,33 @@ signal() { host "$1" store_signal "${pid_file[$1]}" "${unit[$1]}" "$2" 2>/dev/nu
 controllable() { # member: its store runs, and can be started again
     local words
     eval "words=(${start_command[$1]})"
-    [ "${#words[@]}" -gt 0 ] || cannot "the inventory has no start= for $1, so its store could not be started again"
+    [ "${#words[@]}" -gt 0 ] || cannot "the inventory has no start= for $1, so its $timer_name could not be started again"
     requires "$1" "${words[0]}"
     pid_of "$1" >/dev/null ||
-        cannot "found no running store on $1: neither the pid file ${pid_file[$1]:-(pid=)} nor the systemd unit ${unit[$1]:-(unit=)} names one"
+        cannot "found no running $timer_name on $1: neither the pid file ${pid_file[$1]:-(pid=)} nor the systemd unit ${unit[$1]:-(unit=)} names one"
 }
-# From here on, the functions that find, signal and start a member's store act on its API server instead.
+# From here on, the functions that find, signal and start the store act on this process of the host instead.
+aim_at() { # host, process
+    local directory=${agent[$1]%/pids/*} member=${agent[$1]##*/}
+    only=$2 timer_name=$2
+    case $2 in
+    store) only=raftstore && return ;;
+    apiserver | controllers | scheduler)
+        [[ ${role[$1]} == master* && ${pid_file[$1]} == */pids/*.* ]] || cannot "$1 has no $2 that keelson has started"
+        pid_file[$1]=${pid_file[$1]%.*}.$2
+        ;;
+    *)
+        [ -n "${agent[$1]}" ] || cannot "the inventory has no agent= for $1"
+        [ "${role[$1]}:$2" != simulated:nodeagent ] || only=simulator
+        pid_file[$1]=${agent[$1]%.*}.$only
+        start_command[$1]=$(quoted "$keelson_program" start "${member%.*}" --dir "$directory")
+        ;;
+    esac
+    unit[$1]=${unit[$1]:+keelson-$2.service}
+}
 aim_at_api() { # member
-    [ -z "$inventory_file" ] || cannot "$variant needs a cluster of keelson up"
-    pid_file[$1]=$cluster/pids/$1.apiserver
+    [ -n "$local_cluster" ] || cannot "$variant needs a cluster of keelson up"
+    aim_at "$1" apiserver
 }
 # The checker of watches excuses this time. The format is that of history/windows.h.
 note_frozen() { echo "$2 $2 $3 $3 frozen $((${1#master-} - 1))" >>"$state/frozen"; } # member, times of SIGSTOP and SIGCONT
@@ -251,7 +281,7 @@ await_end() { # member, seconds
     done
 }
 member_end() { # member, signal: waits until it is gone; 4: it was not running
-    guarded "$1" store "${start_command[$1]}" store_end "${pid_file[$1]}" "${unit[$1]}" "${keeper[$1]}" "$2"
+    guarded "$1" "$timer_name" "KEELSON_START_PROCESS=$only ${start_command[$1]}" store_end "${pid_file[$1]}" "${unit[$1]}" "${keeper[$1]}" "$2"
     local code=$?
     [ $code = 0 ] || [ $code = 4 ] || die 1 "$1 did not exit after SIG$2"
     return $code
@@ -264,7 +294,7 @@ member_start() { # member
     eval "words=(${start_command[$1]})"
     [ "${#words[@]}" -gt 0 ] || { echo "$fault: cannot start $1: the inventory has no start= for it" >&2; return 1; }
     until out=$(on "$1" env ${libraries:+"LD_PRELOAD=$libraries"} NEMESIS_FOLDER="${data[$1]}" NEMESIS_CONTROL="$controls/control.$1" \
-        "${words[@]}" 2>&1); do
+        KEELSON_START_PROCESS="$only" "${words[@]}" 2>&1); do
         if [[ $out != *"another keelson"* ]] || [ $SECONDS -ge "$deadline" ]; then
             echo "$fault: cannot start $1: $out" >&2
             return 1
@@ -379,29 +409,43 @@ number() { # option, default, least, most → its value
 undo() { # function, arguments…: remember it before doing what it undoes
     local line
     line=$(printf '%q ' "$@")
-    grep -qxF -- "$line" "$state/$fault.undo" 2>/dev/null || printf '%s\n' "$line" >>"$state/$fault.undo"
+    grep -qxF -- "$line" "$state/$instance.undo" 2>/dev/null || printf '%s\n' "$line" >>"$state/$instance.undo"
 }
 undo_all() { # quietly; what failed stays in the list
     local list line i failed=0
-    [ -e "$state/$fault.undo" ] || { rm -f "$state/$fault.active"; return 0; }
-    mapfile -t list <"$state/$fault.undo"
+    [ -e "$state/$instance.undo" ] || { rm -f "$state/$instance".{active,claims}; return 0; }
+    mapfile -t list <"$state/$instance.undo"
     for ((i = ${#list[@]} - 1; i >= 0; i--)); do
         line=${list[i]}
         [[ $line =~ ^undo_[a-z_]+\  ]] || { [ -z "$line" ] || echo "$fault: skipping an incomplete undo line: $line" >&2; continue; }
         eval "$line" || { echo "$fault: failed: $line" >&2; failed=1; }
     done
     [ "$failed" = 0 ] || return 1
-    rm -f "$state/$fault.undo" "$state/$fault.active"
+    rm -f "$state/$instance".{undo,active,claims}
 }
-finished() { rm -f "$state/$fault.undo"; } # of a fault that is over when it is done: nothing to undo
+# Two faults on one thing could not be healed one by one, so the second is refused.
+claimant() { # thing: prints the other fault that has it
+    local file
+    for file in "$state"/*.claims; do
+        [ "$file" != "$state/$instance.claims" ] && grep -qsxF -- "$1" "$file" && basename "$file" .claims && return
+    done
+}
+claim() { # thing…
+    local thing other
+    for thing in "$@"; do
+        ! other=$(claimant "$thing") || cannot "$thing already has the fault $other: heal that first"
+    done
+    printf '%s\n' "$@" >>"$state/$instance.claims"
+}
+finished() { rm -f "$state/$instance.undo"; } # of a fault that is over when it is done: nothing to undo
 # A loop in the background: NAME of a function of the fault script, arguments. Ends by itself when its list of undo lines is
 # gone, after --seconds at the latest, and by undo_loop, which waits until its last step is over.
 loop_begin() { # function, arguments…
-    local file=$state/$fault.loop
+    local file=$state/$instance.loop
     undo undo_loop "$file"
     : >"$file.on"
     (
-        exec 9>&- </dev/null >>"$state/$fault.log" 2>&1
+        exec 9>&- </dev/null >>"$state/$instance.log" 2>&1
         trap 'exit 0' TERM
         read -r pid _ <"/proc/self/stat"
         echo "$BASHPID $(start_ticks "$BASHPID")" >"$file"
@@ -416,7 +460,7 @@ start_ticks() { # pid
     set -- ${text##*) }
     echo "${20}"
 }
-loop_goes_on() { [ -e "$state/$fault.undo" ] && [ -e "$state/$fault.loop.on" ] && [ $SECONDS -lt "$loop_end" ]; }
+loop_goes_on() { [ -e "$state/$instance.undo" ] && [ -e "$state/$instance.loop.on" ] && [ $SECONDS -lt "$loop_end" ]; }
 undo_loop() { # file of its number
     local pid ticks deadline=$((SECONDS + 20))
     rm -f "$1.on" # the signal alone is not enough: bash 5.2 loses a trap that arrives while it parses a substitution
@@ -433,68 +477,146 @@ undo_loop() { # file of its number
 # Does the fault that is to begin build on the one that is active ($1)? Then that is not undone first. A script may say otherwise.
 continues() { false; }
 undo_run() { # member: it runs, and goes on if it was stopped
+    ! claimant "$1/$timer_name" >/dev/null || return 0 # that fault starts it
     signal "$1" CONT
-    { pid_of "$1" >/dev/null || member_start "$1"; } && disarm "$1" store
+    { pid_of "$1" >/dev/null || member_start "$1"; } && disarm "$1" "$timer_name"
 }
 wrong_use() { # message
-    echo "$fault: $*" >&2
     usage >&2
+    echo "$fault: $*" >&2
     exit 2
 }
 
+# --- the commands of a fault script ---
+
+instances() { # prints those that are active, or only that of --id
+    local file
+    for file in "$state/$fault"{,@*}.{active,undo}; do
+        [ ! -e "$file" ] || basename "${file%.*}"
+    done | sort -u | grep -x "$fault${option[id]:+@}${option[id]:-.*}"
+}
+instance_take() { # its name
+    instance=$1
+    [[ $1 != *@* ]] || [ -z "${table:-}" ] || table+=_${1#*@}
+}
+show_status() {
+    local one code=0
+    for one in $(instances); do
+        echo "$one: $(cat "$state/$one.active" 2>/dev/null)"
+        code=3
+    done
+    [ $code != 0 ] || echo "$fault: not active"
+    return $code
+}
+heal_instances() {
+    local one was found=''
+    for one in $(instances); do
+        was=$(cat "$state/$one.active" 2>/dev/null) found=1
+        (instance_take "$one" && undo_all) || die 1 "not everything could be undone: try again"
+        [ -n "${NEMESIS_HEALS:-}" ] || [ -n "$(instances)" ] || await_all 30 ||
+            echo "$fault: $slow is not ready after 30 s (another fault?)" >&2
+        say "healed: ${was#* }"
+    done
+    [ -n "$found" ] || echo "$fault: nothing to undo"
+}
+
+fault_claim() { claim "$fault"; } # a script whose faults can overlap replaces this
+fault_check() { true; }
+check_members() {
+    local names name
+    IFS=, read -ra names <<<"${option[member]:-}"
+    for name in "${names[@]}"; do
+        [[ $name =~ ^(leader|followers?|one|two|minority|majority|all|node|active)$ ]] || [ -n "${address[$name]:-}" ] ||
+            die 2 "unknown member $name: the hosts are ${hosts[*]}"
+    done
+}
+check_words() {
+    local key
+    [ -n "$variant" ] || wrong_use "a variant is missing"
+    usage | awk -v name="$variant" '/^  [a-z]/ && $1 == name { found = 1 } END { exit !found }' || wrong_use "unknown variant $variant"
+    for key in "${!option[@]}"; do
+        [[ $key =~ ^(member|for|seed|id|inventory)$ ]] || [[ $(usage) == *"--$key "* ]] || wrong_use "unknown option --$key"
+        [[ ! $key =~ ^(.*ms|kbit|keep|megabytes)$ ]] || [[ ${option[$key]} =~ ^-?[0-9]+$ ]] ||
+            die 2 "--$key ${option[$key]}: must be a whole number"
+    done
+
+    check_members
+    if [ -n "${option[for]:-}" ]; then
+        number for 0 1 999999 >/dev/null
+        is_timed || cannot "$variant has no healing timer, which --for needs"
+    fi
+    fault_check
+}
+can_time() { requires "$1" flock setsid; } # host
+
+print_result() { # for a program, which gives --id
+    local name
+    [ ! -e "$state/$instance.links" ] || sed 's/^/cut /; s/ [^ ]*$//' "$state/$instance.links"
+    [ -e "$state/$instance.links" ] || [ "${#targets[@]}" -gt 0 ] || targets=("${chosen[@]}")
+    for name in "${targets[@]}"; do echo "target $name"; done
+    if [ -e "$state/$instance.undo" ]; then echo "lasts yes"; else echo "lasts no"; fi
+    name=$(describe "$@")
+    [[ $name == *" ${said_last#*: }" ]] || name+=": ${said_last#*: }"
+    echo "did $name"
+}
+start_instance() {
+    local words=$variant was
+    for was in $(printf '%s\n' "${!option[@]}" | sort); do
+        [[ $was =~ ^(id|inventory)$ ]] || words+=" --$was ${option[$was]}"
+    done
+    was=$(cat "$state/$instance.active" 2>/dev/null)
+    if continues "$was"; then
+        words=${was#* }
+    else
+        # A timer may have healed the earlier one.
+        [ "$was" != "active $words" ] || [ -n "${option[for]:-}${option[id]:-}" ] || { echo "$fault: $words is already active"; return; }
+        undo_all || die 1 "the earlier $was could not be undone: run jepsen/nemesis/heal"
+    fi
+
+    rm -f "$state/$instance.links"
+    echo "starting $words" >"$state/$instance.active"
+    trap 'code=$?; trap - EXIT; [ $code = 0 ] || undo_all; exit $code' EXIT # half a fault is none
+    fault_claim
+    fault_start
+    if [ -e "$state/$instance.undo" ]; then echo "active $words" >"$state/$instance.active"; else undo_all; fi
+}
+
 main() {
-    local verb=${1:-} words was
+    local verb=${1:-} described
     shift || true
     case $verb in
     -h | --help | help) usage; exit 0 ;;
-    start | stop | heal | status) ;;
+    start | check | stop | heal | status) ;;
     '') wrong_use "a command is missing" ;;
     *) wrong_use "unknown command $verb" ;;
     esac
     [[ ${1:-} == -* ]] || { variant=${1:-}; shift || true; }
+    described=("$fault" "$variant")
     while [ $# -gt 0 ]; do
         [[ $1 == --help ]] && { usage; exit 0; }
         if [[ $1 != --?* ]] || [ $# -lt 2 ]; then die 2 "$1: options are --NAME VALUE (see --help)"; fi
         option[${1#--}]=$2
+        [[ $1 =~ ^--(id|seed|for|inventory)$ ]] || described+=("$1" "$2")
         shift 2
     done
     inventory_file=${option[inventory]:-${NEMESIS_INVENTORY:-}}
+    [[ ${option[id]-a} =~ ^[a-z0-9]{1,16}$ ]] || die 2 "--id ${option[id]}: use up to 16 lowercase letters and digits"
     [ -z "${option[seed]:-}" ] || RANDOM=$(number seed 0 0 999999999)
     cluster_open
-    was=$(cat "$state/$fault.active" 2>/dev/null)
+
     case $verb in
-    status) echo "$fault: ${was:-not active}"; [ -z "$was" ] || exit 3 ;;
-    stop | heal)
-        if [ -z "$was" ] && [ ! -e "$state/$fault.undo" ]; then
-            echo "$fault: nothing to undo"
-            return
-        fi
-        undo_all || die 1 "not everything could be undone: try again"
-        [ -n "${NEMESIS_HEALS:-}" ] || await_all 30 || echo "$fault: $slow is not ready after 30 s (another fault?)" >&2
-        say "healed: ${was#* }"
+    status) show_status ;;
+    stop | heal) heal_instances ;;
+    check)
+        check_words
+        [ -z "${option[for]:-}" ] || at_once can_time "${members[@]}" || exit
+        describe "${described[@]}"
         ;;
     start)
-        [ -n "$variant" ] || wrong_use "a variant is missing"
-        usage | awk -v name="$variant" '/^  [a-z]/ && $1 == name { found = 1 } END { exit !found }' || wrong_use "unknown variant $variant"
-        if [ -n "${option[for]:-}" ]; then
-            number for 0 1 999999 >/dev/null
-            [[ " $timed " == *" $variant "* ]] || cannot "$variant has no healing timer, which --for needs"
-        fi
-        words=$variant
-        for was in $(printf '%s\n' "${!option[@]}" | sort); do words+=" --$was ${option[$was]}"; done
-        was=$(cat "$state/$fault.active" 2>/dev/null)
-        if continues "$was"; then
-            words=${was#* }
-        else
-            # A timer may have healed the earlier one.
-            [ "$was" != "active $words" ] || [ -n "${option[for]:-}" ] || { echo "$fault: $words is already active"; return; }
-            undo_all || die 1 "the earlier $was could not be undone: run jepsen/nemesis/heal"
-        fi
-        rm -f "$state/$fault.links"
-        echo "starting $words" >"$state/$fault.active"
-        trap 'code=$?; trap - EXIT; [ $code = 0 ] || undo_all; exit $code' EXIT # half a fault is none
-        fault_start
-        if [ -e "$state/$fault.undo" ]; then echo "active $words" >"$state/$fault.active"; else rm -f "$state/$fault.active"; fi
+        check_words
+        instance_take "$fault${option[id]:+@${option[id]}}"
+        start_instance
+        [ -z "${option[id]:-}" ] || print_result "${described[@]}"
         ;;
     esac
 }

@@ -106,7 +106,7 @@ links_verify() {
     local since=$EPOCHREALTIME
     # shellcheck disable=SC2046 # names
     at_once verify_enforcer $(enforcers) || exit
-    printf "%s $since\n" "${links[@]}" >"$state/$fault.links"
+    printf "%s $since\n" "${links[@]}" >"$state/$instance.links"
 }
 
 apart() { # host…: each needs its own address, and nft, or else the library of a loopback cluster

@@ -1,7 +1,8 @@
 /* The outage of each probed client, for the figures, the picture and the report.
  *
  * A master is healthy while it is the target of no fault, and has links in both directions to a majority of the
- * members that are no targets either. A shared address must work while the clients' machine reaches a healthy master.
+ * members that are no targets either. A shared address must work while the clients' machine reaches a healthy master,
+ * and so must the controllers and the scheduler. Clients in pods must while their node does.
  * All other time is excused. */
 #include "common/base.h"
 
@@ -33,9 +34,11 @@ static bool is_healthy(const struct run_events *e, const struct fault_effect *f,
     return slice_has_prefix(e->hosts[host].role, SLICE("master")) && !f->target[host] && 2 * reached > members;
 }
 
-static bool must_write(const struct run_events *e, const struct fault_effect *f, struct slice name)
+static bool must_write(const struct run_events *e, const struct fault_effect *f, const struct write_probe *probe)
 {
-    const size_t host = events_host(e, name), observer = events_host(e, e->observer);
+    const bool is_of_pods = write_probe_kind(probe) == PROBE_OF_PODS;
+    const size_t host = events_host(e, probe->name);
+    const size_t observer = events_host(e, is_of_pods ? slice_from(probe->name, strlen(PROBE_PODS)) : e->observer);
     if (host < e->host_count)
         return is_healthy(e, f, host);
 
@@ -70,7 +73,7 @@ bool plot_next_healthy(const struct plot *p, const struct write_probe *probe, do
     while (period->to < end) {
         struct fault_effect f;
         const double until = fmin(faults_at(p, period->to, &f), end);
-        if (!must_write(&p->events, &f, probe->name)) {
+        if (!must_write(&p->events, &f, probe)) {
             if (period->from < period->to)
                 break;
             period->from = until;
@@ -92,12 +95,12 @@ struct outage plot_probe_outage(const struct plot *p, const struct write_probe *
     return worst;
 }
 
-struct outage plot_worst_outage(const struct plot *p, double from, double to)
+struct outage plot_worst_outage(const struct plot *p, enum probe_kind kind, double from, double to)
 {
     struct outage worst = {0};
     for (size_t i = 0; i < p->probes.count; i++) {
         const struct outage o = plot_probe_outage(p, &p->probes.list[i], from, to);
-        if (o.seconds > worst.seconds)
+        if (write_probe_kind(&p->probes.list[i]) == kind && o.seconds > worst.seconds)
             worst = o;
     }
     return worst;
@@ -130,7 +133,7 @@ static void print_worst(const struct plot *p, struct outage worst, struct buf *o
 
 void plot_probe_figures(const struct plot *p, struct buf *out)
 {
-    const struct outage worst = plot_worst_outage(p, 0, INFINITY);
+    const struct outage worst = plot_worst_outage(p, PROBE_OF_HOSTS, 0, INFINITY);
     if (worst.probe != NULL)
         print_worst(p, worst, out);
 

@@ -84,9 +84,14 @@ static size_t count_skipped(const struct run_events *e)
 static void put_outage(const struct plot *p, const char *title, struct outage o, struct buf *out)
 {
     const size_t during = fault_during(p, o.from, o.from + o.seconds);
-    buf_printf(out, "<div>%s<b>%.2f s</b><small>no write succeeded", title, o.seconds);
-    if (o.probe != NULL) {
-        buf_append_str(out, " through ");
+    static const char *const lacks[] = {[PROBE_OF_HOSTS] = "no write succeeded through ",
+                                        [PROBE_OF_LEADERS] = "no Lease was renewed by the ",
+                                        [PROBE_OF_PODS] = "a connection was stuck in the "};
+    buf_printf(out, "<div>%s<b>%.2f s</b><small>", title, o.seconds);
+    if (o.probe == NULL) {
+        buf_append_str(out, "no write succeeded");
+    } else {
+        buf_append_str(out, lacks[write_probe_kind(o.probe)]);
         plot_escape(out, o.probe->name);
     }
 
@@ -98,9 +103,15 @@ static void put_outage(const struct plot *p, const char *title, struct outage o,
     buf_append_str(out, "</small></div>");
 }
 
+static void put_worst(const struct plot *p, const char *title, enum probe_kind kind, struct buf *out)
+{
+    const struct outage worst = plot_worst_outage(p, kind, 0, INFINITY);
+    if (worst.probe != NULL)
+        put_outage(p, title, worst, out);
+}
+
 static void put_figures(const struct plot *p, struct buf *out)
 {
-    const struct outage worst = plot_worst_outage(p, 0, INFINITY);
     const struct latency l = plot_latency(p);
     const size_t skipped = count_skipped(&p->events);
     size_t run = 0, errors = 0;
@@ -109,8 +120,9 @@ static void put_figures(const struct plot *p, struct buf *out)
     for (size_t i = 0; i < p->count; i++)
         errors += plot_result(&p->attempts[i]) >= RESULT_FAILED;
     buf_append_str(out, "<div class=\"figures\">");
-    if (worst.probe != NULL)
-        put_outage(p, "Worst healthy client", worst, out);
+    put_worst(p, "Worst healthy client", PROBE_OF_HOSTS, out);
+    put_worst(p, "Clients in pods", PROBE_OF_PODS, out);
+    put_worst(p, "Controllers and scheduler", PROBE_OF_LEADERS, out);
     put_outage(p, "Longest outage", plot_outage(p, 0, plot_writes_end_s(p)), out);
     buf_printf(out, "<div>Faults<b>%zu run%s</b><small>%zu not run; changes of leader: %zu</small></div>", run,
                skipped > 0 ? ", <span class=\"bad\">not all</span>" : "", skipped, events_leader_changes(&p->events));
@@ -196,7 +208,7 @@ static void put_fault(const struct plot *p, size_t index, size_t number, struct 
     put_leader(e, w->to, out);
     buf_printf(out, "<td class=\"n%s\">%.2f s", o.seconds >= 2 ? " bad" : "", o.seconds);
 
-    const struct outage worst = plot_worst_outage(p, w->from, plot_aftermath_end_s(p, index));
+    const struct outage worst = plot_worst_outage(p, PROBE_OF_HOSTS, w->from, plot_aftermath_end_s(p, index));
     if (worst.probe == NULL) {
         buf_append_str(out, "<td class=\"n\">not measured\n");
         return;

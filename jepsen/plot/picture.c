@@ -215,16 +215,19 @@ static void draw_probe(struct canvas *c, const struct write_probe *probe)
 {
     const struct period all = {fmax(c->plot->probes.from, 0), c->plot->probes.to};
     const struct outage longest = plot_probe_outage(c->plot, probe, 0, INFINITY);
+    static const double gaps_s[] = {[PROBE_OF_HOSTS] = OUTAGE_S, [PROBE_OF_LEADERS] = 3, [PROBE_OF_PODS] = 1};
+    const enum probe_kind kind = write_probe_kind(probe);
     char text[64];
-    (void)snprintf(text, sizeof text, "via %.*s%s", (int)MIN(probe->name.size, (size_t)NAME_MAX_SHOWN),
-                   probe->name.data, probe->name.size > NAME_MAX_SHOWN ? "…" : "");
+    (void)snprintf(text, sizeof text, "%s%.*s%s", kind == PROBE_OF_HOSTS ? "via " : "",
+                   (int)MIN(probe->name.size, (size_t)NAME_MAX_SHOWN), probe->name.data,
+                   probe->name.size > NAME_MAX_SHOWN ? "…" : "");
 
     label(c, c->y + LANE / 2, text);
     span(c, 0, c->end, availability[2].fill);
     span(c, all.from, all.to, availability[0].fill);
-    draw_gaps(c, probe->writes, probe->count, all, OUTAGE_S, availability[3].fill);
+    draw_gaps(c, probe->writes, probe->count, all, gaps_s[kind], availability[3].fill);
     for (struct period healthy = {0}; plot_next_healthy(c->plot, probe, INFINITY, &healthy);)
-        draw_gaps(c, probe->writes, probe->count, healthy, OUTAGE_S, availability[1].fill);
+        draw_gaps(c, probe->writes, probe->count, healthy, gaps_s[kind], availability[1].fill);
     if (longest.probe != NULL)
         label_longest(c, longest);
     c->y += LANE;

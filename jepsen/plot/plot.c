@@ -126,7 +126,7 @@ static void fault_figures(const struct plot *p, struct buf *out)
         buf_printf(out, "| %.*s | %.1f | %.1f | %.3f |", SLICE_ARGS(f->name), f->from, f->to,
                    plot_outage(p, f->from, to).seconds);
         print_delay(out, first_success(p, f->to));
-        const struct outage worst = plot_worst_outage(p, f->from, plot_aftermath_end_s(p, i));
+        const struct outage worst = plot_worst_outage(p, PROBE_OF_HOSTS, f->from, plot_aftermath_end_s(p, i));
         if (worst.probe == NULL)
             buf_append_str(out, " not measured |\n");
         else

@@ -63,6 +63,6 @@ struct period {
 bool plot_next_healthy(const struct plot *p, const struct write_probe *probe, double end, struct period *period);
 /* The longest time without an acknowledged write within such periods: of one probe, and of the worst. */
 struct outage plot_probe_outage(const struct plot *p, const struct write_probe *probe, double from, double to);
-struct outage plot_worst_outage(const struct plot *p, double from, double to);
+struct outage plot_worst_outage(const struct plot *p, enum probe_kind kind, double from, double to);
 
 #endif

@@ -103,7 +103,7 @@ const struct keelson_verb keelson_verbs[] = {
      "stop a member's processes; a node's containers keep running", "keelson stop node-2"},
     {"kill", keelson_kill, "kill a member's processes and containers", "kill MEMBER [--dir DIR]",
      "send SIGKILL to a member's processes and containers", "keelson kill master-1"},
-    {"start", keelson_start, "start a member's stopped processes", "start MEMBER [--dir DIR]",
+    {"start", keelson_start, "start a member's stopped processes", "start MEMBER [--process NAME] [--dir DIR]",
      "start a member's stopped processes; MEMBER is master-N, node-N or balance, or on an installed host master, node "
      "or balance",
      "keelson start master-1"},

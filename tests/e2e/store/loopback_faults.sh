@@ -57,7 +57,40 @@ chaos_end
 until_true 30 "the write reaches that disk" on_disk "$old" written-while-hung
 expect "the store's process" "^$process$" "$(<"$CLUSTER_DIR/pids/master-$old.raftstore")"
 
+step "faults overlap, and each is healed alone"
+state_of() { keelson status -o json | jq -r ".processes[] | select(.member + \"/\" + .process == \"$1\") | .state"; }
+expect "the result" '^target master-2/apiserver.lasts yes.did kill the apiserver of master-2' \
+    "$(nemesis process start kill --process apiserver --member master-2 --id a | tail -n +2 | paste -s)"
+nemesis process start kill --process scheduler --member master-2 --id b
+refused 4 'already has the fault process@b' jepsen/nemesis/process start pause --process scheduler --member all --id c
+expect "the cuts" 'cut master-3 master-1' "$(nemesis partition start one --member master-3 --id d)"
+nemesis partition start one --member master-1 --id e
+NEMESIS_HEALS=1 nemesis process stop --id a
+NEMESIS_HEALS=1 nemesis partition stop --id e
+expect "the processes" '^running stopped$' "$(state_of master-2/apiserver) $(state_of master-2/scheduler)"
+until_true 30 "master-1 writes" writes 1
+
+step "each frontend names and heals the faults of the other"
+refused 3 'active: partition one --member master-3 .*active: process kill --member master-2 --process scheduler' \
+    keelson chaos status
+refused 3 'an injected fault is active: partition one' keelson status
+refused 3 'an injected fault is active: partition one.*keelson chaos heal' keelson doctor
+refused 0 'everything undone: partition process' keelson chaos heal
+expect "the scheduler" '^running$' "$(state_of master-2/scheduler)"
+until_true 30 "master-3 writes" writes 3
+chaos_begin pause --process controllers
+frozen=$(sed -n 's/^process: pause controllers: //p' "$work/chaos.log")
+expect "their state" '^State:.T' "$(<"/proc/$(cut -d' ' -f1 "$CLUSTER_DIR/pids/$frozen.controllers")/status")"
+refused 3 'active pause .*--process controllers' jepsen/nemesis/process status
+kill -9 "$chaos" && wait "$chaos" 2>/dev/null
+nemesis heal
+refused 0 'no injected fault' keelson chaos status
+
 step "impossible faults are refused"
+refused 3 'unknown flag' keelson chaos run --fault kill
+refused 3 'whole seconds' keelson chaos run --time 1s
+refused 3 'no node' keelson chaos run --faults kill-node --yes
+refused 2 'unknown option --proces' jepsen/nemesis/process check kill --proces apiserver
 refused 4 'needs five' keelson chaos ring --yes
 refused 4 'needs five' keelson chaos kill --member two --yes
 refused 3 'needs five' keelson chaos run --faults kill,ring --yes

@@ -67,6 +67,19 @@ out=$(on 3 "$bin/keelson" chaos heal "${access[@]}" --dir "$work/3" 2>&1) || fai
 expect heal "bravo: undone: partition" "$out"
 no_fault || fail "the fault is left"
 
+step "a script's fault without a timer is named, and healed by any master"
+mkdir "$work/saved" && chaos inventory >"$work/saved/inventory" || fail "an inventory"
+script_start() { on 1 "$bin/jepsen/nemesis/$1" start "${@:2}" --inventory "$work/saved/inventory" || fail "$*"; }
+script_start network loss
+expect "its own host" "PROBLEM: an injected fault is active: network loss" "$(host 1 status)"
+expect "another host" "another host has injected a fault into bravo" "$(host 2 doctor)"
+out=$(chaos heal) && no_fault || fail "heal: $out"
+script_start process kill --process scheduler --member bravo
+expect "the scheduler" "scheduler +stopped" "$(host 2 status)"
+out=$(on 3 "$bin/keelson" chaos heal "${access[@]}" --dir "$work/3" 2>&1) && no_fault || fail "heal: $out"
+expect "the scheduler" "scheduler +running" "$(host 2 status)"
+out=$(chaos heal) || fail "heal: $out"
+
 step "the hosts heal by themselves, and the load is removed, after SIGKILL"
 # Each command is stopped before it can heal, however slow this test is.
 freeze_at() { # pattern
@@ -126,8 +139,9 @@ grep -qE '<script|src=|href=' <<<"$page" && fail "the report is not self-contain
 step "a fault that gets no turn"
 chaos_start run --faults partition,kill --time 1h --for 10m --rate 40 --out "$work/runs"
 until_true 120 "one fault" printed '^ *[0-9]+ s  (cut|kill)' 1
-chaos_ends USR1 0
+chaos_ends USR1 2
 expect "the faults" "^faults: 1 injected, 1 not run" "$out"
+expect "the verdict" "^UNKNOWN: these faults did not run: (kill|partition)$" "$out"
 expect "the banner" "faults (partition .not run: kill|kill .not run: partition)" "$(grep '<header' "$folder/report.html")"
 
 step "the other faults"

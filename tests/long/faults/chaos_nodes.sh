@@ -25,6 +25,30 @@ kubectl create -f - >/dev/null <<<'---
 bystanders_ready() { [ "$(kubectl get pods -l app=bystander -o 'jsonpath={.items[*].status.conditions[?(@.type=="Ready")].status}')" = "True True" ]; }
 until_true 60 "a user's pods are ready" bystanders_ready
 
+step "faults of pods and nodes"
+pod=$(kubectl get pods --field-selector spec.nodeName=delta -o 'jsonpath={.items[0].metadata.name}')
+serves() { on 1 curl -fs -m 1 "$(kubectl get pod "$1" -o 'jsonpath={.status.podIP}'):8080"; }
+neighbor=$(kubectl get pods --field-selector spec.nodeName=echo -o 'jsonpath={.items[0].metadata.name}')
+restarts() { kubectl get pod "$pod" "$neighbor" -o 'jsonpath={..restartCount}'; }
+until_true 30 "the pod serves" serves "$pod"
+for fault in "pause --pod default/$pod" "pause --process node --member delta" "kill --process node --member delta"; do
+    # shellcheck disable=SC2086 # words
+    chaos_start $fault --for 1h
+    until_true 60 "$fault" printed ^verified
+    ! serves "$pod" && serves "$neighbor" >/dev/null || fail "$fault has not hit exactly its pod"
+    chaos_ends TERM 130
+    until_true 60 "the pod serves again" serves "$pod"
+done
+until_output 30 "only the killed node's pod has restarted" '^1 0$' restarts
+out=$(chaos kill --pod "default/$neighbor" --yes) || fail "$out"
+until_output 60 "a killed pod restarts" '^1 1$' restarts
+out=$(chaos restart --pod default/app=bystander --yes) || fail "$out"
+until_true 60 "a deleted pod is gone" is_gone pod "$(sed -n 's|^pod: delete: default/||p' <<<"$out")"
+out=$(chaos pause --pod default/app=nothing --yes)
+expect "a selector without pods" '^4 .*no running pod' "$? ${out//$'\n'/ }"
+until_true 60 "the user's pods are ready" bystanders_ready
+no_fault || fail "a timer is left"
+
 step "the leader and a node are cut off until the node's pod is evicted"
 chaos_start run --workload statefulset --faults node --for 1h --time 2h --rate 5 --out "$work/runs"
 until_true 180 "the fault" printed ' s  cut the leader and a node off'
@@ -38,6 +62,8 @@ on $((9 - number)) curl -s -m 1 "$(pod_there -o 'jsonpath={.items[0].status.podI
 chaos_ends USR1 0
 at=1 KUBECONFIG=$work/1/admin.kubeconfig
 expect "the verdict" "^workload statefulset: VALID" "$out"
+expect "clients in pods" "^outage of pods on (delta|echo): [0-9]" "$out"
+grep -q $'^[0-9.]*\tpods on [a-z]*\tok' "$folder/probes" || fail "no write from a pod"
 no_load && no_fault || fail "something is left"
 until_true 60 "the volumes are removed" no_volumes
 until_true 60 "the user's pods are ready again" bystanders_ready

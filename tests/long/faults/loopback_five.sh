@@ -24,6 +24,24 @@ leaves 0 slow-disk --member majority --delay 10s
 step "a checked run"
 out=$(keelson chaos run --faults ring,hung-disk --time 40s --rate 30 --out "$work/runs" --yes 2>&1) || fail "$out"
 expect "the faults" 'faults: [1-9][0-9]* injected.* 0 failed' "$out"
+
+step "a run lasts until each named fault has run"
+run() { keelson chaos run --time 10s --rate 30 --out "$work/runs" --yes "$@"; }
+out=$(run --faults partition,kill-apiserver,pause-controllers,restart-scheduler --for 4s 2>&1) || fail "$out"
+expect "the faults" 'faults: [4-9] injected, 0 not run' "$out"
+expect "the controllers" '^outage of controllers: ([3-9]|[1-9][0-9])\.' "$out"
+
+step "frozen controllers are no pass"
+signal_controllers() { cut -d' ' -f1 "$CLUSTER_DIR"/pids/master-?.controllers | xargs kill "-$1"; }
+signal_controllers STOP
+refused 2 'UNKNOWN: even without a fault, no controllers renew' run --faults none
+signal_controllers CONT
+run --faults none --time 25s >"$work/frozen" 2>&1 &
+until_true 90 "the load" grep 'the load is running' "$work/frozen"
+signal_controllers STOP && sleep 18 && signal_controllers CONT
+wait $!
+expect "the verdict" '^2 .*UNKNOWN: the controllers stood still for' "$? $(paste -s "$work/frozen")"
+grep -q '<h1>Undecided' "$(tail -n 1 "$work/frozen")/report.html" || fail "the report does not say so"
 keelson down >/dev/null || fail "keelson down"
 
 step "jepsen/run with a cluster of its own"

@@ -111,6 +111,33 @@ static void worst_healthy_client_counts(UNUSED void **state)
     expect_worst("0 0 10 10 x\n", "target 0 a", "a", "outage of a: not measured");
 }
 
+/* Neither changes the figure of the hosts' clients. A pod's outage is excused only while its node reaches no master. */
+static void pods_and_controllers_have_their_own_figures(UNUSED void **state)
+{
+    static const char *const names[] = {"a", "controllers", "pods on n"};
+    static const char *const cuts[][2] = {{"", "pods<b>7.00 s"}, {"cut 2 a n 2\n", "pods<b>2.00 s"}};
+    for (size_t i = 0; i < ARRAY_LEN(cuts); i++) {
+        SCOPED(buf_release) struct buf lines = {0}, recorded = {0}, out = {0};
+        struct plot p = {0};
+        for (int s = 0; s <= 10; s++)
+            for (size_t j = 0; j < ARRAY_LEN(names); j++)
+                buf_printf(&lines, "%d\t%s\t%s\t\n", s, names[j], s > 2 && s < 9 && j > 0 ? "failed" : "ok");
+        buf_printf(&recorded, "host a master\nhost n node\n%s", cuts[i][0]);
+
+        assert_ok(write_probes_read(&p.probes, buf_slice(&lines), 0, NULL));
+        assert_ok(windows_read(SLICE("2 2 7 7 x\n"), 0, &p.faults, &p.fault_count, NULL));
+        assert_ok(events_read(buf_slice(&recorded), 0, &p.events, NULL));
+        plot_page(&p, &(struct page){0}, &out);
+        has(&out, "Worst healthy client<b>1.00 s");
+        has(&out, "scheduler<b>7.00 s</b><small>no Lease was renewed by the controllers from 2.0 s");
+        has(&out, cuts[i][1]);
+
+        write_probes_release(&p.probes);
+        mem_free(p.events.list);
+        mem_free(p.faults);
+    }
+}
+
 /* Only the last sample decides. */
 static void expect_hashes(const struct hash_sample *samples, size_t count, enum verdict verdict)
 {
@@ -156,9 +183,9 @@ static void malformed_events_are_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(report_shows_the_run), cmocka_unit_test(empty_run_has_a_report),
-                                       cmocka_unit_test(worst_healthy_client_counts),
-                                       cmocka_unit_test(hashes_are_matched_by_revision),
-                                       cmocka_unit_test(malformed_events_are_refused)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(report_shows_the_run),           cmocka_unit_test(empty_run_has_a_report),
+        cmocka_unit_test(worst_healthy_client_counts),    cmocka_unit_test(pods_and_controllers_have_their_own_figures),
+        cmocka_unit_test(hashes_are_matched_by_revision), cmocka_unit_test(malformed_events_are_refused)};
     return RUN_TESTS(tests);
 }

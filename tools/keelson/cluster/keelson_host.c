@@ -708,7 +708,7 @@ struct unit_batch {
     size_t count;
 };
 
-static int start_or_batch(const struct cluster *c, const struct member *m, struct unit_batch *units, struct err *reterr)
+static int start_or_batch(const struct cluster *c, const struct member *m, const char *only, struct unit_batch *units, struct err *reterr)
 {
     struct process_plan plans[KEELSON_PROCESSES_MAX];
     size_t count = plan_processes(c, m, plans);
@@ -721,6 +721,8 @@ static int start_or_batch(const struct cluster *c, const struct member *m, struc
         rv = static_write(c, m, reterr);
     for (size_t i = 0; rv == 0 && i < count; i++) {
         int pid;
+        if (only != NULL && strcmp(only, plans[i].name) != 0)
+            continue;
         if (process_state(c, m, plans[i].name, &pid) == PROCESS_RUNNING && is_ending(pid))
             wait_end(pid, monotonic_ms() + END_WAIT_MS);
         if (process_state(c, m, plans[i].name, NULL) == PROCESS_RUNNING)
@@ -744,13 +746,26 @@ int members_start(const struct cluster *c, const struct member *const *members, 
     ASSERT(count <= KEELSON_MEMBERS_MAX);
 
     for (size_t i = 0; rv == 0 && i < count; i++)
-        rv = start_or_batch(c, members[i], &units, reterr);
+        rv = start_or_batch(c, members[i], NULL, &units, reterr);
     return rv == 0 && units.count > 0 ? start_as_units(c, units.processes, units.count, reterr) : rv;
 }
 
 int member_start(const struct cluster *c, const struct member *m, struct err *reterr)
 {
     return members_start(c, &m, 1, reterr);
+}
+
+int member_start_one(const struct cluster *c, const struct member *m, const char *process, struct err *reterr)
+{
+    struct unit_batch units = {0};
+    bool exists = false;
+    for (struct process_iterator i = plan_iterate(c, m); plan_next(&i);)
+        exists |= strcmp(i.name, process) == 0;
+    if (!exists)
+        return err_set(reterr, ERR_NOT_FOUND, "%s has no process %s: see keelson status", m->name, process);
+
+    const int rv = start_or_batch(c, m, process, &units, reterr);
+    return rv == 0 && units.count > 0 ? start_as_units(c, units.processes, units.count, reterr) : rv;
 }
 
 /* Signals until nothing is left: what is killed may have been about to start something. */

@@ -41,6 +41,7 @@ unsigned restarts_add(const struct cluster *c, const struct member *m, const cha
 bool member_is(const struct cluster *c, const struct member *m, enum process_state state); /* all its processes */
 /* Starts the member's processes that are not running. */
 int member_start(const struct cluster *c, const struct member *m, struct err *reterr);
+int member_start_one(const struct cluster *c, const struct member *m, const char *process, struct err *reterr);
 int members_start(const struct cluster *c, const struct member *const *members, size_t count, struct err *reterr);
 /* Stops the member's processes, and its containers too if `all`. Waits up to 10 s and then sends SIGKILL. ERR_TIMEOUT
  * names a member whose processes do not exit. */

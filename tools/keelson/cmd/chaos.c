@@ -11,21 +11,33 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "tools/keelson/health/injected.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/remote/remote.h"
 
-/* Not the directory `nemesis`, which would stop the supervisor. */
 #define STATE "%s/pids/chaos"
-#define ARGUMENTS_MAX 24
+#define EXIT_RUN_REFUSED 3 /* from a run, 1 means that the cluster lost data, and 2 that it could not decide */
+#define ARGUMENTS_MAX 26
 #define FAULT_MS 30000
 #define DURATION_MAX_MS (6 * 3600 * 1000u) /* the checkers hold the whole history in memory */
 
-enum action { PARTITION = 1, RUN = 2, HEAL = 4, INVENTORY = 8, RING = 16, STOP_STORE = 32, SLOW_DISK = 64 };
-#define ONE_FAULT (PARTITION | RING | STOP_STORE | SLOW_DISK)
+enum action {
+    PARTITION = 1,
+    RUN = 2,
+    HEAL = 4,
+    INVENTORY = 8,
+    RING = 16,
+    HUNG_DISK = 32,
+    SLOW_DISK = 64,
+    SIGNAL = 128,
+    RESTART = 256,
+    STATUS = 512
+};
+#define ONE_FAULT (PARTITION | RING | HUNG_DISK | SLOW_DISK | SIGNAL | RESTART)
 
 struct chaos {
     enum action action;
-    const char *name, *directory, *inventory, *isolate, *direction, *member, *faults, *workload, *out;
+    const char *name, *directory, *inventory, *isolate, *direction, *member, *process, *pod, *faults, *workload, *out;
     struct inventory_access access;
     unsigned for_ms, time_ms, delay_ms;
     int64_t rate, seed;
@@ -36,9 +48,10 @@ struct chaos {
 static const struct {
     const char *name;
     enum action action;
-} actions[] = {
-    {"partition", PARTITION},  {"ring", RING}, {"kill", STOP_STORE}, {"pause", STOP_STORE},   {"slow-disk", SLOW_DISK},
-    {"hung-disk", STOP_STORE}, {"run", RUN},   {"heal", HEAL},       {"inventory", INVENTORY}};
+} actions[] = {{"partition", PARTITION}, {"ring", RING},           {"kill", SIGNAL},
+               {"pause", SIGNAL},        {"restart", RESTART},     {"status", STATUS},
+               {"slow-disk", SLOW_DISK}, {"hung-disk", HUNG_DISK}, {"run", RUN},
+               {"heal", HEAL},           {"inventory", INVENTORY}};
 
 /* The flags that only some actions take. */
 static const struct {
@@ -47,9 +60,11 @@ static const struct {
 } restricted[] = {
     {"--isolate", PARTITION},
     {"--direction", PARTITION},
-    {"--member", STOP_STORE | SLOW_DISK},
+    {"--member", SIGNAL | RESTART | HUNG_DISK | SLOW_DISK},
+    {"--process", SIGNAL | RESTART},
+    {"--pod", SIGNAL | RESTART | RUN},
     {"--delay", SLOW_DISK},
-    {"--for", ONE_FAULT | RUN},
+    {"--for", (ONE_FAULT & ~RESTART) | RUN},
     {"--yes", ONE_FAULT | RUN | HEAL},
     {"--faults", RUN},
     {"--time", RUN},
@@ -77,6 +92,8 @@ static int check_flags(const struct chaos *x, struct keelson_args a, const struc
         return err_set(reterr, ERR_BAD_REQUEST, "--delay must be 1ms to 20s; for more, use hung-disk");
     if (strcmp(x->direction, "both") != 0 && strcmp(x->direction, "in") != 0 && strcmp(x->direction, "out") != 0)
         return err_set(reterr, ERR_BAD_REQUEST, "--direction must be both, in or out");
+    if (x->pod[0] != '\0' && (x->member[0] != '\0' || x->process[0] != '\0'))
+        return err_set(reterr, ERR_BAD_REQUEST, "--pod cannot be combined with --member or --process");
     if (x->rate != FLAG_INT_NONE && (x->rate < 1 || x->rate > 10000))
         return err_set(reterr, ERR_BAD_REQUEST, "--rate must be 1 to 10000");
     if (remote_has_flags(&x->access) && (!c->installed || x->inventory != NULL))
@@ -103,7 +120,7 @@ static int lock(struct chaos *x, const struct cluster *c, struct err *reterr)
 static bool has_unhealed_faults(struct chaos *x, const struct cluster *c)
 {
     glob_t found;
-    if (glob(arena_printf(&x->arena, STATE "/nemesis/*.undo", c->directory), 0, NULL, &found) != 0)
+    if (glob(arena_printf(&x->arena, "%s/" INJECTED_OF_INSTALLED "/*.undo", c->directory), 0, NULL, &found) != 0)
         return false;
     globfree(&found);
     return true;
@@ -154,6 +171,7 @@ static size_t run_arguments(struct chaos *x, const char *inventory, const char *
         {true, "--out", x->out},
         {x->rate != FLAG_INT_NONE, "--rate", arena_printf(&x->arena, "%lld", (long long)x->rate)},
         {x->for_ms != FLAG_MS_NONE, "--for", arena_printf(&x->arena, "%u", x->for_ms / 1000)},
+        {x->pod[0] != '\0', "--pod", x->pod},
         {x->allow_damage, "--allow-damage", NULL},
         {x->yes, "--yes", NULL},
     };
@@ -206,6 +224,10 @@ static int become_script(struct chaos *x, const struct cluster *c, struct err *r
         argv[5] = x->yes ? "yes" : "";
         argv[6] = x->action == PARTITION ? x->direction : arena_printf(&x->arena, "%u", x->delay_ms);
     }
+    if ((x->action & (SIGNAL | RESTART)) != 0) {
+        argv[6] = x->process;
+        argv[7] = x->pod;
+    }
     return become(argv, reterr);
 }
 
@@ -218,12 +240,33 @@ static int inventory_show(const struct chaos *x, const struct cluster *c, struct
     return rv;
 }
 
+static void fault_print(UNUSED void *arg, UNUSED const char *remedy, const char *problem) { (void)puts(problem); }
+
+static int status_show(const struct cluster *c)
+{
+    if (injected_report(c, fault_print, NULL) > 0)
+        return 3;
+    (void)puts("no injected fault is active");
+    return 0;
+}
+
+/* After a wrong flag, the action has not been parsed. */
+static int refusal_code(const struct chaos *x, struct keelson_args a, int usual)
+{
+    for (int i = 1; x->name == NULL && i < a.argc; i++)
+        if (strcmp(a.argv[i], "run") == 0)
+            return EXIT_RUN_REFUSED;
+    return x->name != NULL && strcmp(x->name, "run") == 0 ? EXIT_RUN_REFUSED : usual;
+}
+
 int keelson_chaos(struct keelson_args a)
 {
     struct chaos x = {.directory = cluster_directory(),
                       .isolate = "leader",
                       .direction = "both",
-                      .member = "leader",
+                      .member = "",
+                      .process = "",
+                      .pod = "",
                       .delay_ms = 2000,
                       .faults = "partition,kill",
                       .workload = "api",
@@ -238,16 +281,25 @@ int keelson_chaos(struct keelson_args a)
          NULL},
         {"direction", FLAG_TEXT, &x.direction, "partition: packets of these hosts to drop: both, in or out", 0, NULL},
         {"member", FLAG_TEXT, &x.member,
-         "kill, pause, slow-disk, hung-disk: the stores, separated by commas: names, leader, follower, two (the leader "
-         "and a follower, of five), minority, majority or all",
+         "kill, pause, restart, slow-disk, hung-disk: the hosts, separated by commas: names, leader, follower, one, "
+         "two (the leader "
+         "and a follower, of five), minority, majority or all; by default the leader, the active controllers or "
+         "scheduler, or one node",
          0, NULL},
+        {"process", FLAG_TEXT, &x.process,
+         "kill, pause, restart: store (default), apiserver, controllers, scheduler, nodeagent, netproxy, or node with "
+         "its pods",
+         0, NULL},
+        {"pod", FLAG_TEXT, &x.pod,
+         "kill, pause, restart, run: NAMESPACE/NAME, or NAMESPACE/KEY=VALUE for one of the pods with these labels", 0,
+         NULL},
         {"delay", FLAG_MS, &x.delay_ms, "slow-disk: time added to each write and each sync", 0, NULL},
         {"for", FLAG_MS, &x.for_ms,
          "duration of each fault; by default 30s for a single one, 3s to 7s for run, and 60s with statefulset", 0,
          NULL},
         {"faults", FLAG_TEXT, &x.faults,
          "run: faults, separated by commas: partition, ring, node, kill, kill-two, restart, pause, loss, slow-disk, "
-         "one-slow-disk, hung-disk, slow-link, damage; or none",
+         "one-slow-disk, hung-disk, slow-link, damage; kill-X, pause-X and restart-X for a --process or pod; or none",
          0, NULL},
         {"time", FLAG_MS, &x.time_ms, "run: duration of the load with faults", 0, NULL},
         {"workload", FLAG_TEXT, &x.workload, "run: api, statefulset, register, append, set, lease, lock or election", 0,
@@ -266,23 +318,20 @@ int keelson_chaos(struct keelson_args a)
     struct err err;
     int rv = cluster_open(a, flags, KEELSON_CHAOS_USAGE, &x.directory, &c, &x.name);
     if (rv >= 0)
-        return rv;
+        return refusal_code(&x, a, rv);
     for (size_t i = 0; i < ARRAY_LEN(actions); i++)
         if (strcmp(x.name, actions[i].name) == 0)
             x.action = actions[i].action;
-    rv = x.action == 0
-             ? err_set(
-                   &err, ERR_BAD_REQUEST,
-                   "unknown action %s: use partition, ring, kill, pause, slow-disk, hung-disk, run, heal or inventory",
-                   x.name)
-             : check_flags(&x, a, &c, &err);
+    rv = x.action == 0 ? err_set(&err, ERR_BAD_REQUEST,
+                                 "unknown action %s: use partition, ring, kill, pause, restart, slow-disk, hung-disk, "
+                                 "run, status, heal or inventory",
+                                 x.name)
+                       : check_flags(&x, a, &c, &err);
     if (rv != 0)
-        return complain_flags(&err);
+        return refusal_code(&x, a, complain_flags(&err));
+    if (x.action == STATUS)
+        return status_show(&c);
     rv = x.action == INVENTORY ? inventory_show(&x, &c, &err) : become_script(&x, &c, &err);
     arena_clear(&x.arena);
-    if (rv == 0)
-        return 0;
-
-    const int code = complain(&err);
-    return x.action == RUN ? 2 : code; /* from a run, 1 would mean that the cluster lost data */
+    return rv == 0 ? 0 : refusal_code(&x, a, complain(&err));
 }

@@ -57,8 +57,10 @@ int keelson_why(struct keelson_args a);
     "undo [KIND/NAME] [-n NAMESPACE] [--user NAME] [--since TIME] [--until TIME] [--revision N] [--yes]"
 int keelson_undo(struct keelson_args a);
 #define KEELSON_CHAOS_USAGE                                                                                            \
-    "chaos partition [--isolate leader] [--for 30s] | ring | kill|pause|slow-disk|hung-disk [--member leader] | run "  \
-    "[--faults partition,kill] [--time 5m] | heal | inventory"
+    "chaos partition [--isolate leader] [--for 30s] | ring | kill|pause|restart [--process store | --pod "             \
+    "NAMESPACE/NAME] | "                                                                                               \
+    "slow-disk|hung-disk [--member leader] | run "                                                                     \
+    "[--faults partition,kill] [--time 5m] | status | heal | inventory"
 int keelson_chaos(struct keelson_args a);
 int keelson_start(struct keelson_args a);
 int keelson_stop(struct keelson_args a);
@@ -67,7 +69,7 @@ int keelson_kill(struct keelson_args a);
 /* --- shared between commands --- */
 
 #define KEELSON_EPHEMERAL_USAGE                                                                                        \
-    "up --ephemeral [--kubeconfig FILE] [--nodes N] [--masters N | --from BACKUP --key KEY [--at TIME] | --from " \
+    "up --ephemeral [--kubeconfig FILE] [--nodes N] [--masters N | --from BACKUP --key KEY [--at TIME] | --from "      \
     "ETCD_SNAPSHOT [--encryption-config FILE]] [-- COMMAND…]"
 #define EPHEMERAL_FAILED 125 /* with a command, the exit code for keelson's own failures, as that of env and timeout */
 struct ephemeral_options {

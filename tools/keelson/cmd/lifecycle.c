@@ -388,11 +388,15 @@ int keelson_down(struct keelson_args a)
     return 0;
 }
 
-static int with_member(struct keelson_args a, const char *usage, struct cluster *c, const struct member **ret)
+/* `extra` is a flag besides --dir, or the end of the table. */
+static int with_member(struct keelson_args a, const char *usage, struct flag extra, struct cluster *c,
+                       const struct member **ret)
 {
-    const char *name = NULL;
+    const char *name = NULL, *directory = cluster_directory();
+    const struct flag flags[] = {
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"}, extra, {0}};
     struct err err;
-    int rv = cluster_args(a, usage, cluster_directory(), c, &name);
+    int rv = cluster_open(a, flags, usage, &directory, c, &name);
     if (rv >= 0)
         return rv;
     *ret = plan_find(c, name);
@@ -410,7 +414,14 @@ int keelson_start(struct keelson_args a)
     struct cluster c = {0};
     const struct member *m;
     struct err err;
-    int rv = with_member(a, "start master-N|node-N|balance [--dir DIR]", &c, &m);
+    const char *process = "";
+    const struct flag only = {
+        .name = "process",
+        .type = FLAG_TEXT,
+        .target = &process,
+        .help = "start only this process",
+        .environment = "KEELSON_START_PROCESS"}; /* for the fault scripts, because an older host refuses the flag */
+    int rv = with_member(a, "start master-N|node-N|balance [--process NAME] [--dir DIR]", only, &c, &m);
     if (rv >= 0)
         return rv;
     if (unfinished_is(&c, "migrate") && unfinished_refuse(&c, "", &err) != 0)
@@ -418,7 +429,8 @@ int keelson_start(struct keelson_args a)
     c.exists = true;
     if (!c.installed && front_proxy_make(&c, &err) != 0) /* its programs may have been rebuilt from a newer release */
         return complain(&err);
-    if (retirement_allows_start(&c, m, true, &err) != 0 || member_start(&c, m, &err) < 0)
+    if (retirement_allows_start(&c, m, true, &err) != 0 ||
+        (process[0] == '\0' ? member_start(&c, m, &err) : member_start_one(&c, m, process, &err)) < 0)
         return complain(&err);
     (void)printf("%s is started\n", m->name);
     return 0;
@@ -429,7 +441,7 @@ static int end_verb(struct keelson_args a, const char *usage, int signal, bool a
     struct cluster c = {0};
     const struct member *m;
     struct err err;
-    int rv = with_member(a, usage, &c, &m);
+    int rv = with_member(a, usage, (struct flag){0}, &c, &m);
     if (rv >= 0)
         return rv;
     if (member_end(&c, m, signal, all, &err) < 0)

@@ -5,6 +5,7 @@
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/install/kubelets.h"
+#include "tools/keelson/health/injected.h"
 #include "tools/keelson/health/removed_early.h"
 #include "tools/keelson/health/slow_responses.h"
 #include "tools/keelson/health/report.h"
@@ -93,6 +94,7 @@ static void ask_cluster(const struct cluster *c, struct responses *all)
         all->api = NULL;
     }
     all->problems = json_new_array(all->facts.d);
+    (void)injected_report(c, add_problem, all); /* first, because it explains the others */
     all->judges_all = c->installed && cluster_has_store(c);
     if (!all->judges_all) {
         (c->installed ? verdict_on_work : verdict_on_local)(&all->facts, &v);

@@ -19,6 +19,7 @@
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/keys.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/health/injected.h"
 #include "tools/keelson/install/ingress_objects.h"
 #include "tools/keelson/install/wait.h"
 #include "tools/keelson/cmd/commands.h"
@@ -243,6 +244,7 @@ static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, s
         (void)printf("the cluster in %s exists and is stopped: starting it with its data\n", c->directory);
         mention_simulated_nodes(c);
         take_down(c); /* clean up after a reboot or a crash */
+        injected_forget(c);
         rv = loopback_ports_check(c, reterr);
         if (rv < 0)
             return rv;
@@ -283,7 +285,10 @@ int keelson_up(struct keelson_args a)
     bool ephemeral = false;
     struct cluster c = {.kept = true}, old = {0};
     const struct flag flags[] = {
-        {.name = "masters", .type = FLAG_INT, .target = &masters, .help = "number of masters: 1, 3 or 5; default: 3, and 1 with --ephemeral"},
+        {.name = "masters",
+         .type = FLAG_INT,
+         .target = &masters,
+         .help = "number of masters: 1, 3 or 5; default: 3, and 1 with --ephemeral"},
         {.name = "nodes",
          .type = FLAG_INT,
          .target = &nodes,
@@ -372,12 +377,10 @@ int keelson_up(struct keelson_args a)
     flags_release(&result);
     c.ingress |= c.ingress_nginx || c.gateway_api || ingress_arguments[0] != '\0';
     c.kept &= !ephemeral;
-    if (ephemeral && (directory != NULL || c.local.balances || c.local.static_masters || c.dual_stack || c.ipv6 ||
-                      c.ingress)) {
-        (void)fprintf(
-            stderr,
-            "keelson: an ephemeral cluster has no real nodes, and a temporary directory: omit "
-            "--load-balancer, --static-masters, --dual-stack, --ipv6, --ingress and --dir\n");
+    if (ephemeral &&
+        (directory != NULL || c.local.balances || c.local.static_masters || c.dual_stack || c.ipv6 || c.ingress)) {
+        (void)fprintf(stderr, "keelson: an ephemeral cluster has no real nodes, and a temporary directory: omit "
+                              "--load-balancer, --static-masters, --dual-stack, --ipv6, --ingress and --dir\n");
         return 2;
     }
     if (from.backup == NULL ? from.key != NULL || from.at != NULL || from.archive != NULL || from.encryption != NULL
@@ -420,7 +423,11 @@ int keelson_up(struct keelson_args a)
     (void)snprintf(c.apiserver_arguments, sizeof c.apiserver_arguments, "%s", api_arguments);
     loopback_raise();
     if (ephemeral) {
-        const struct ephemeral_options o = {.kubeconfig = kubeconfig, .from = from.backup != NULL ? &from : NULL, .command = command, .masters = (unsigned)masters, .nodes = (unsigned)nodes};
+        const struct ephemeral_options o = {.kubeconfig = kubeconfig,
+                                            .from = from.backup != NULL ? &from : NULL,
+                                            .command = command,
+                                            .masters = (unsigned)masters,
+                                            .nodes = (unsigned)nodes};
         const int code = ephemeral_up(&c, &o, &err);
         if (code >= 0)
             return code;

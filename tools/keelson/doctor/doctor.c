@@ -5,6 +5,7 @@
 #include "tools/keelson/api/api.h"
 #include "tools/keelson/doctor/doctor.h"
 #include "tools/keelson/install/network_parts.h"
+#include "tools/keelson/health/injected.h"
 #include "tools/keelson/health/report.h"
 #include "tools/keelson/health/verdict.h"
 #include "tools/keelson/pki/serving_certificates.h"
@@ -315,6 +316,13 @@ static void processes(struct doctor *d)
         process(d, i.member, i.name);
 }
 
+static void report_injected(void *arg, const char *remedy, const char *problem)
+{
+    doctor_report(arg, remedy, "%s", problem);
+}
+
+static void injected_faults(struct doctor *d) { (void)injected_report(d->c, report_injected, d); }
+
 static void master_routes(struct doctor *d)
 {
     const struct member *m = &d->c->members[0];
@@ -512,6 +520,7 @@ static const struct {
     void (*run)(struct doctor *d);
     enum doctor_scope scope;
 } checks[] = {
+    {injected_faults, DOCTOR_MACHINE},
     {programs, DOCTOR_MACHINE},
     {selinux, DOCTOR_MACHINE},
     {forwarding, DOCTOR_MACHINE},

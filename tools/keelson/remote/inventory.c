@@ -34,6 +34,21 @@ static void put_credentials(struct buf *out, const struct cluster *c)
     buf_append_char(out, '\n');
 }
 
+/* Every copy of the inventory names the same state, so each frontend sees the faults of the others. */
+static void put_places(struct buf *out, const struct cluster *c)
+{
+    put(out, c->installed ? "state=" : "cluster=", slice_str(c->directory));
+    buf_append_str(out, c->installed ? "/" INJECTED_OF_INSTALLED "\n" : "\n");
+    put(out, "keelson=", slice_str(c->programs));
+    buf_append_str(out, "/keelson\n");
+}
+
+static void put_agent(struct buf *out, const char *directory, const char *member)
+{
+    put(out, " agent=", slice_str(directory));
+    buf_printf(out, "/pids/%s.nodeagent", member);
+}
+
 static void put_shared_addresses(struct buf *out, const struct cluster *c)
 {
     char endpoint[80];
@@ -81,6 +96,7 @@ static void put_local_network(struct buf *out, const struct cluster *c, const st
 void inventory_of_local(const struct cluster *c, struct buf *out)
 {
     put_credentials(out, c);
+    put_places(out, c);
     put_shared_addresses(out, c);
     if (!c->local.networked) {
         put(out, "loopback=", slice_str(c->directory));
@@ -88,16 +104,18 @@ void inventory_of_local(const struct cluster *c, struct buf *out)
     }
     for (const struct member *m = c->members; m < c->members + c->member_count; m++) {
         const unsigned base = m->port_base;
-        if (m->kind == MEMBER_BALANCE ||
-            (m->kind == MEMBER_NODE && !c->local.networked)) /* a simulated node is no host */
+        const char *node_role = c->local.networked ? "node" : "simulated";
+        if (m->kind == MEMBER_BALANCE)
             continue;
-        buf_printf(out, "name=%s role=%s address=%s", m->name, m->kind == MEMBER_NODE ? "node" : "master", m->address);
+        buf_printf(out, "name=%s role=%s address=%s", m->name, m->kind == MEMBER_NODE ? node_role : "master",
+                   m->address);
         put(out, " timers=", slice_str(c->directory));
         buf_append_str(out, "/pids/timers");
         if (c->local.networked)
             put_local_network(out, c, m);
         if (m->kind == MEMBER_NODE) {
-            buf_append_str(out, " peer=10250\n");
+            put_agent(out, c->directory, m->name);
+            buf_append_str(out, " keeper=yes peer=10250\n");
             continue;
         }
         if (base != 0)
@@ -289,9 +307,15 @@ static void put_member(struct buf *out, const struct cluster *c, const struct in
     SCOPED(buf_release) struct buf directory = {0};
     inventory_directory(c, access, h, &directory);
 
-    buf_append_str(out, " http=127.0.0.1:2381");
-    if (strcmp(directory.data, KEELSON_STATE_DIR) == 0 || c->host.units)
-        buf_append_str(out, " unit=keelson-raftstore.service");
+    const bool has_units = strcmp(directory.data, KEELSON_STATE_DIR) == 0 || c->host.units;
+    if (h->node != NULL)
+        put_agent(out, directory.data, "node");
+    if (h->kind == MEMBER_NODE) {
+        buf_printf(out, "%s keeper=yes peer=10250\n", has_units ? " unit=keelson-nodeagent.service" : "");
+        return;
+    }
+
+    buf_printf(out, " http=127.0.0.1:2381%s", has_units ? " unit=keelson-raftstore.service" : "");
     put_store(out, c, directory.data, members[h->kind]);
 }
 
@@ -299,13 +323,11 @@ void inventory_print(const struct cluster *c, const struct inventory_access *acc
                      struct buf *out)
 {
     put_credentials(out, c);
+    put_places(out, c);
     put_shared_addresses(out, c);
 
     for (const struct inventory_host *h = all->hosts; h < all->hosts + all->count; h++) {
         put_host(out, access, h);
-        if (h->kind == MEMBER_NODE)
-            buf_append_str(out, " peer=10250\n");
-        else
-            put_member(out, c, access, h);
+        put_member(out, c, access, h);
     }
 }

@@ -7,6 +7,10 @@
 #include "common/encoding/json.h"
 #include "tools/keelson/store/members.h"
 
+/* The fault scripts' state, within the cluster's directory. The supervisor of 1.2.0 stops while `nemesis` exists. */
+#define INJECTED_OF_LOCAL "nemesis"
+#define INJECTED_OF_INSTALLED "pids/chaos/nemesis"
+
 #define SSH_SOCKETS "/run/keelson-chaos" /* the directory of shared connections */
 
 /* How this master reaches the other installed hosts. Any field may be NULL. */

@@ -4,8 +4,8 @@
  *   running ──exits──▶ waiting ──back-off expires──▶ restarted ──▶ running
  *
  * A process that `keelson stop` or `keelson kill` stopped has no pid file, and is not restarted. Nothing is restarted
- * while another keelson command holds the cluster's lock. Nor is anything in a cluster with a directory `nemesis`,
- * because the fault scripts restart what they kill.
+ * while another keelson command holds the cluster's lock. Nor is anything while a fault script holds the processes
+ * (health/injected.h).
  *
  * It looks at the cluster once a second, and at most LOOK_MS after an event. Unless a file has changed or a process
  * has exited, that look reads no file. */
@@ -26,6 +26,7 @@
 #include "tools/keelson/backup/archive_pace.h"
 #include "common/process/version.h"
 #include "tools/keelson/state/files.h"
+#include "tools/keelson/health/injected.h"
 #include "tools/keelson/process/health_port.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cluster/sandbox.h"
@@ -153,7 +154,7 @@ static void check_process(struct supervisor *s, const struct member *m, const st
         k->backoff_ms = well ? BACKOFF_MIN_MS : backoff_next_ms(k->backoff_ms, 0, BACKOFF_MAX_MS);
         k->due_ms = now + k->backoff_ms;
     }
-    if (now >= k->due_ms)
+    if (now >= k->due_ms && !injected_holds_processes(&s->c))
         restart(&s->c, m, p, k);
 }
 
@@ -183,8 +184,6 @@ static void refresh_copies(struct supervisor *s, bool files_changed)
     s->copies_fail = failed;
 }
 
-static bool broken_on_purpose(const struct cluster *c) { return state_exists(c, "nemesis"); }
-
 /* False if the cluster is gone. While cluster.json is being edited, its last valid version stays in use. */
 static bool reload(struct supervisor *s)
 {
@@ -212,11 +211,6 @@ static void look(struct timer *t)
         tasks_exited(s->tasks, pid, status);
     s->changed |= changes_take(s->changes);
     const bool files_changed = (s->changed & CHANGE_FILES) != 0 || s->file_is_wrong;
-    if (files_changed && broken_on_purpose(&s->c)) {
-        if (!s->c.installed) /* its only tasks are the archive and the logs, which heal nothing */
-            tasks_check(s->tasks, &s->c, s->changed, on_task_started, s);
-        return;
-    }
     if (files_changed && !reload(s)) {
         uv_env_stop(s->uv);
         return;

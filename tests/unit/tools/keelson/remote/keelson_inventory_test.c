@@ -24,7 +24,8 @@ void plan_endpoint(const struct cluster *c UNUSED, char *text, size_t size)
 
 static int list(const char *nodes, const struct inventory_access *access, struct buf *out)
 {
-    static const struct cluster c = {.directory = KEELSON_STATE_DIR, .programs = "/usr/lib/keelson", .host.name = "a"};
+    static const struct cluster c = {
+        .directory = KEELSON_STATE_DIR, .programs = "/usr/lib/keelson", .host.name = "a", .installed = true};
     static const struct members_state masters = {.count = 3,
                                                  .list = {{.name = "a", .address = "10.0.0.1:2379"},
                                                           {.name = "b", .address = "[fd00::2]:2379"},
@@ -54,10 +55,13 @@ static void every_kind_of_host_is_listed(void **state)
     assert_ok(list("[" NODE("a", "10.0.0.1", "") "," NODE("d", "10.0.0.4",
                                                           ",{\"type\":\"InternalIP\",\"address\":\"fd00::4\"}") ",{}]",
                    &(struct inventory_access){0}, &out));
-    has(&out, "\nname=a role=master,node address=10.0.0.1 networks=10.244.1.0/24 self=yes http=127.0.0.1:2381 "
+    has(&out, "\nname=a role=master,node address=10.0.0.1 networks=10.244.1.0/24 self=yes "
+              "agent=/var/lib/keelson/pids/node.nodeagent http=127.0.0.1:2381 "
               "unit=keelson-raftstore.service keeper=yes pid=/var/lib/keelson/pids/master.raftstore "
               "data=/var/lib/keelson/data/master/store start=/usr/lib/keelson/keelson start master --dir "
               "/var/lib/keelson\n");
+    has(&out, "\nstate=/var/lib/keelson/pids/chaos/nemesis\nkeelson=/usr/lib/keelson/keelson\n");
+    has(&out, " agent=/var/lib/keelson/pids/node.nodeagent unit=keelson-nodeagent.service keeper=yes peer=10250\n");
     has(&out, "\nbalancer=https://127.0.0.1:6443\nname=a ");
     has(&out, "\nname=b role=master address=fd00::2 via=ssh+");
     has(&out, "+-l+root+10.0.0.3 http=");
