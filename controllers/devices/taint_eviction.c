@@ -28,7 +28,7 @@ static void count(void *arg, struct object *o)
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
 {
     (void)v;
-    if (pod->node.size > 0 && !pod->deleting && pod_has_resource_claims(pod))
+    if (pod->node.size > 0 && pod_has_resource_claims(pod))
         add(arg, slice_str(pod->key));
 }
 
@@ -138,15 +138,31 @@ static void see_claim(void *arg, struct object *o)
     see_devices(arg, object_tree(o, d));
 }
 
+static void tell(const struct view *v, struct plan *plan, const struct object *pod, const char *message)
+{
+    plan_event(plan, plan_about(plan, "pods", pod), "device-taint-eviction-controller", "Normal",
+               "DeviceTaintManagerEviction", message, v->wall_us);
+}
+
 static void eviction_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     const struct object *pod = view_get(v, "pods", key);
     struct judging j = {.view = v, .pod = pod, .when_us = INT64_MAX};
-    if (pod == NULL || !pod_can_be_evicted(pod) || !view_is_filled(v, RESOURCE_SLICES))
+    if (pod == NULL || !pod_can_be_evicted(pod)) {
+        evictions_forget(v, key);
+        return;
+    }
+    if (!view_is_filled(v, RESOURCE_SLICES))
         return;
     pod_each_resource_claim(v, pod, see_claim, &j);
+    if (j.when_us == INT64_MAX) {
+        if (evictions_cancel(v, pod))
+            tell(v, plan, pod, "Cancelling deletion");
+        return;
+    }
     if (j.when_us > v->wall_us) {
-        plan->again_ms = j.when_us == INT64_MAX ? 0 : (uint64_t)(j.when_us - v->wall_us) / 1000 + 1;
+        evictions_postpone(v, pod);
+        plan->again_ms = (uint64_t)(j.when_us - v->wall_us) / 1000 + 1;
         return;
     }
 
@@ -156,8 +172,7 @@ static void eviction_reconcile(const struct view *v, struct slice key, struct pl
                         "Device Taint manager: deleting due to NoExecute taint");
     plan_delete(plan, "pods", pod, "");
     plan_waits(plan);
-    plan_event(plan, plan_about(plan, "pods", pod), "device-taint-eviction-controller", "Normal",
-               "DeviceTaintManagerEviction", "Marking for deletion", v->wall_us);
+    tell(v, plan, pod, "Marking for deletion");
 }
 
 const struct controller controller_device_taint_eviction = {

@@ -41,6 +41,24 @@ int64_t evictions_count(const struct view *v, const struct object *cause)
     return e->done;
 }
 
+void evictions_postpone(const struct view *v, const struct object *pod)
+{
+    const struct postponed_eviction p = {hash_bytes(slice_str(pod->uid)), INT64_MAX};
+    mem_free(map_put(&v->timeline->postponed, slice_str(pod->key), mem_dup(&p, sizeof p)));
+}
+
+bool evictions_cancel(const struct view *v, const struct object *pod)
+{
+    struct postponed_eviction *p = map_get(&v->timeline->postponed, slice_str(pod->key));
+    if (p == NULL || p->pod != hash_bytes(slice_str(pod->uid)))
+        return false;
+    const int64_t now_us = v->wall_us - v->timeline->clock.offset_ms * 1000;
+    p->cancelled_us = MIN(p->cancelled_us, now_us);
+    return p->cancelled_us == now_us;
+}
+
+void evictions_forget(const struct view *v, struct slice key) { mem_free(map_remove(&v->timeline->postponed, key)); }
+
 static void evictions_free(struct evictions *e)
 {
     MAP_RELEASE_WITH(&e->planned, mem_free);

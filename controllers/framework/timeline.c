@@ -16,6 +16,7 @@ void timeline_release(struct timeline *t)
 {
     MAP_RELEASE_WITH(&t->streaks, mem_free);
     evictions_release(&t->evictions);
+    MAP_RELEASE_WITH(&t->postponed, mem_free);
     map_release(&t->sightings);
     map_release(&t->older_sightings);
 }

@@ -18,6 +18,7 @@ struct timeline {
     struct map sightings, older_sightings;
     struct map streaks;   /* key → struct streak * (streaks.h) */
     struct map evictions; /* by the UID of their cause (evictions.h) */
+    struct map postponed; /* by the key of their pod (evictions.h) */
 };
 
 void timeline_release(struct timeline *t);

@@ -1,6 +1,7 @@
 /* Properties of every reconcile in the unit tests; see fake_view_check in fake_view.h. */
 #include "tests/test.h"
 
+#include "controllers/framework/evictions.h"
 #include "controllers/framework/streaks.h"
 #include "tests/support/fake_view.h"
 
@@ -48,6 +49,8 @@ static struct plan *after_jump(struct view v, const struct controller *c, const 
         (void)map_put(&t.sightings, map_key(e), e->value);
     for (size_t at = 0; (e = map_next(&v.timeline->streaks, &at)) != NULL;)
         (void)map_put(&t.streaks, map_key(e), mem_dup(e->value, sizeof(struct streak)));
+    for (size_t at = 0; (e = map_next(&v.timeline->postponed, &at)) != NULL;)
+        (void)map_put(&t.postponed, map_key(e), mem_dup(e->value, sizeof(struct postponed_eviction)));
     v.timeline = &t;
     v.wall_us += jump_ms * 1000;
     struct plan *p = reconcile(&v, c, key);

@@ -273,6 +273,20 @@ static void a_rule_counts_the_pods_that_it_has_evicted(void **state)
     assert_true(plans(v, &report));
 }
 
+static void a_cancelled_eviction_is_reported_once(void **state)
+{
+    struct fake_view *v = *state;
+    add(v, RULE("", "NoExecute"));
+    add(v, HOLDS(FOR_A_WHILE));
+    add(v, HOLDER(""));
+    assert_true(plans(v, &(struct row){"it waits", &controller_device_taint_eviction, "ns/p", .lacks = "Cancelling"}));
+
+    fake_view_remove(v, DEVICE_TAINT_RULES, "r");
+    assert_true(plans(v, &(struct row){"it stays", &controller_device_taint_eviction, "ns/p", .has = "Cancelling"}));
+    v->view.wall_us++;
+    assert_true(plans(v, &(struct row){"once", &controller_device_taint_eviction, "ns/p", .lacks = "Cancelling"}));
+}
+
 static void a_claim_without_a_live_pod_becomes_unused(void **state)
 {
     struct fake_view *v = *state;
@@ -343,6 +357,7 @@ int main(void)
         cmocka_unit_test(every_row_holds),
         CASE(any_claim_that_frees_its_name_wakes_the_pod),
         CASE(a_rule_counts_the_pods_that_it_has_evicted),
+        CASE(a_cancelled_eviction_is_reported_once),
         CASE(a_claim_without_a_live_pod_becomes_unused),
         CASE(claims_get_no_condition_while_masters_are_mixed),
         CASE(evicted_pods_are_collected_first),
