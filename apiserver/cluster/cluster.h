@@ -38,7 +38,9 @@ void masters_wake(struct apiserver *a); /* the bootstrap is over, so the endpoin
 void masters_stop(struct apiserver *a);
 void masters_free(struct masters *m);
 bool masters_have_another(const struct apiserver *a); /* that was alive when this one last renewed its registration */
-bool masters_share_keys(const struct apiserver *a);   /* all encrypt with the keys that this one's file has now */
+/* Why some master may not encrypt with the keys that this one has, if the keys were last changed at least `age_ms` ago.
+ * NULL: all do. */
+const char *masters_doubt_keys(const struct apiserver *a, int64_t age_ms);
 void masters_service_address(const struct apiserver *a, char ret[IP_TEXT_MAX]); /* the cluster IP of that Service */
 
 /* service_cidrs.c and ip_addresses.c: these kinds' objects. They start after the bootstrap. `_wake`: the served release

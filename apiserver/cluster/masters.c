@@ -13,6 +13,7 @@
 #include "apiserver/cluster/release.h"
 #include "apiserver/cluster/roll_call.h"
 #include "apiserver/cluster/self.h"
+#include "apiserver/encryption/kms.h"
 #include "apiserver/encryption/vault.h"
 #include "apiserver/request/request.h"
 #include "common/env/beat.h"
@@ -28,6 +29,7 @@
 #define MASTERS_MAX 32
 #define MASTER_BEAT_MS 3000
 #define MASTER_SILENCE_MS 10000
+#define KEYS_KNOWN_MS 10000 /* for a master's reload, its beat, and the beat that reads it */
 #define WRITES_PER_BEAT 3   /* its key, the endpoints and the slice; a slow store prolongs the silence by so many writes */
 #define MASTER_ADDRESS_MAX 48
 
@@ -312,9 +314,17 @@ static void note_keys(struct masters *m, const struct kv_range_result *leases)
     (void)snprintf(m->keys, sizeof m->keys, "%s", same ? own_keys(m->api) : ""); /* fits */
 }
 
-bool masters_share_keys(const struct apiserver *a)
+const char *masters_doubt_keys(const struct apiserver *a, int64_t age_ms)
 {
-    return vault_is_current(a->vault) && (a->masters == NULL || strcmp(a->masters->keys, own_keys(a)) == 0);
+    if (!vault_is_current(a->vault) || (a->masters != NULL && strcmp(a->masters->keys, own_keys(a)) != 0))
+        return "the masters' encryption configurations differ, or one of them has not been loaded";
+    if (!vault_healthy(a->vault))
+        return "a KMS plugin is not healthy";
+    if (vault_has_kms(a->vault) && age_ms < KMS_POLL_MS + KEYS_KNOWN_MS)
+        return "the masters may not have asked their KMS plugins for the newest key yet";
+    if (masters_have_another(a) && age_ms < KEYS_KNOWN_MS)
+        return "the other masters may not have stated their newest keys yet";
+    return NULL;
 }
 
 static void beat_over(struct deferred *d)

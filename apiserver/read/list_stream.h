@@ -15,6 +15,7 @@ struct list_stream {
     struct selection selection;
     int64_t limit, wanted;
     bool has_revision, exact;
+    bool checks_keys; /* for a storage migration */
     struct buf start; /* the first key, from the token */
 
     /* the result */

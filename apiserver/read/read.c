@@ -15,6 +15,7 @@
 #include "apiserver/request/encrypted.h"
 #include "apiserver/request/request.h"
 #include "apiserver/verbs/subresource.h"
+#include "common/kube/storage_migration.h"
 #include "common/mem.h"
 
 #include <stdlib.h>
@@ -223,8 +224,13 @@ static void page_done(struct api_request *r, struct store_call *call, int status
 {
     struct list_stream *l = r->list;
     const struct kv *encrypted = status == 0 ? stored_find_encrypted(call->range.kvs, call->range.kv_count) : NULL;
-    if ((status != 0 || encrypted != NULL) && l->begun) { /* the answer's beginning is out: all that is left is not to end it well */
+    const bool fails_check = status == 0 && l->checks_keys && call->outdated;
+    if ((status != 0 || encrypted != NULL || fails_check) && l->begun) { /* the answer's beginning is out: all that is left is not to end it well */
         request_end_stream(r, false);
+        return;
+    }
+    if (fails_check) {
+        request_fail_with(r, ERR_UNAVAILABLE, "some objects are not stored under the first encryption key");
         return;
     }
     if (encrypted != NULL && !l->exact && l->wanted == CONTINUE_LATEST &&
@@ -444,13 +450,28 @@ static void list_latest_stored(struct api_request *r)
     list_exact_more(r);
 }
 
+/* `exact` keeps the list from falling back to the cache, which does not know the values' keys. */
+static void list_checking_keys(struct api_request *r, int64_t migration_ms)
+{
+    const char *doubt = masters_doubt_keys(r->api, migration_ms);
+    if (doubt != NULL) {
+        request_fail_with(r, ERR_UNAVAILABLE, "%s", doubt);
+        return;
+    }
+    r->list->checks_keys = r->list->exact = true;
+    list_latest_stored(r);
+}
+
 void read_list(struct api_request *r)
 {
     struct list_stream *l = list_new(r);
+    int64_t migration_ms = -1;
     l->view = view_requested(r);
     /* A namespaced list's key range ends with the namespace; one over all ends with the resource. */
-    if (list_parameters(r, l) != 0)
+    if (list_parameters(r, l) != 0 || request_query_int(r, CHECK_KEYS_PARAMETER, -1, &migration_ms) != 0)
         request_fail(r);
+    else if (migration_ms >= 0)
+        list_checking_keys(r, migration_ms);
     else if (is_expired(r))
         fail_expired(r);
     else if (l->exact && l->wanted == CONTINUE_LATEST)

@@ -531,10 +531,11 @@ static enum stage_end admit_writer(struct api_request *r)
                           "create not allowed while custom resource definition is terminating");
         return STAGE_REFUSED;
     }
-    /* It would count the object as migrated, although this or another master still writes with a former key. */
-    if (w->facts.manager != NULL && strcmp(w->facts.manager, STORAGE_MIGRATOR) == 0 && !masters_share_keys(r->api)) {
-        failure_set(&r->failure, ERR_UNAVAILABLE,
-                    "the masters' encryption configurations differ, or one of them has not been loaded");
+    /* It could move the object to a former key. */
+    const bool migrates = w->facts.manager != NULL && strcmp(w->facts.manager, STORAGE_MIGRATOR) == 0;
+    const char *doubt = migrates ? masters_doubt_keys(r->api, INT64_MAX) : NULL;
+    if (doubt != NULL) {
+        failure_set(&r->failure, ERR_UNAVAILABLE, "%s", doubt);
         return STAGE_REFUSED;
     }
     return check_writer(r, w->tree) == 0 ? STAGE_DONE : STAGE_REFUSED;

@@ -1,12 +1,15 @@
 /* The requests of a storage migration; see rewrite.h. The steps about a CRD are omitted for other resources.
  *
- *   read CRD ──▶ mark it ──▶ list, in pages ──▶ patch each ──▶ read CRD again ──▶ settle it ──▶ over
+ *   read CRD ──▶ mark it ──▶ list, in pages ──▶ patch each ──▶ verify ──▶ read CRD again ──▶ settle it ──▶ over
  *                                                 ▲    ▼
  *                                           is it still wanted?
  *
  * The patch is empty and names no version. So it can neither overwrite nor create an object, and its success means
  * that the store has the object in today's version and under today's key. All pages are read before the first patch,
- * because a continue token expires. A GET confirms each 404 of a patch, because a webhook can deny with that status. */
+ * because a continue token expires. A GET confirms each 404 of a patch, because a webhook can deny with that status.
+ *
+ * The keys may change meanwhile, and a master with a former key may write. So only a second list, for which the API
+ * server checks each stored value, lets the migration succeed. */
 #include "common/base.h"
 
 #include "controllers/framework/rewrite.h"
@@ -18,11 +21,13 @@
 #include "common/env/http.h"
 #include "controllers/framework/resource.h"
 
+#include <inttypes.h>
+
 #define PAGE_OBJECTS 500
 #define CHECK_AFTER_OBJECTS 100
 #define ATTEMPTS_MAX 5 /* for one request; then the next plan begins anew */
 
-enum step { READ, MARK, LIST, PATCH, CONFIRM, CHECK, READ_AGAIN, SETTLE, OVER };
+enum step { READ, MARK, LIST, PATCH, CONFIRM, CHECK, VERIFY, READ_AGAIN, SETTLE, OVER };
 
 struct rewrite {
     struct arena *arena;
@@ -30,6 +35,7 @@ struct rewrite {
     const char *name, *uid, *own_path; /* the migration's */
     const char *crd_path, *crd_uid;    /* NULL: there is no CRD */
     int64_t generation;                /* the CRD's, before the list */
+    int64_t since_us, now_us;          /* the migration's beginning; the last response */
     enum step step;
     unsigned attempts;
     struct rewrite_request request;
@@ -44,13 +50,15 @@ static void get(struct rewrite *w, enum step step, const char *path, const char 
     w->request = (struct rewrite_request){.path = path, .accept = accept};
 }
 
-static void list(struct rewrite *w, struct slice token)
+static void list(struct rewrite *w, enum step step, struct slice token)
 {
     SCOPED(buf_release) struct buf path = {0};
-    buf_printf(&path, "%s?limit=%d%s", resource_path(w->arena, &w->resource, SLICE(""), SLICE(""), NULL), PAGE_OBJECTS,
-               token.size > 0 ? "&continue=" : "");
+    buf_printf(&path, "%s?limit=%d", resource_path(w->arena, &w->resource, SLICE(""), SLICE(""), NULL), PAGE_OBJECTS);
+    if (step == VERIFY)
+        buf_printf(&path, "&" CHECK_KEYS_PARAMETER "=%" PRId64, MAX(w->now_us - w->since_us, (int64_t)0) / 1000);
+    buf_append_str(&path, token.size > 0 ? "&continue=" : "");
     http_percent_encode(token, &path);
-    get(w, LIST, arena_strdup(w->arena, buf_slice(&path)), KUBE_METADATA_LIST);
+    get(w, step, arena_strdup(w->arena, buf_slice(&path)), KUBE_METADATA_LIST);
 }
 
 static void end(struct rewrite *w)
@@ -64,7 +72,7 @@ static void end(struct rewrite *w)
 static void patch_next(struct rewrite *w)
 {
     if (w->done == w->count) {
-        end(w);
+        list(w, VERIFY, SLICE(""));
         return;
     }
     w->step = PATCH;
@@ -81,7 +89,7 @@ static void take_page(struct rewrite *w, const struct json *page)
     }
 
     if (json_string_at(page, "metadata.continue").size > 0)
-        list(w, json_string_at(page, "metadata.continue"));
+        list(w, LIST, json_string_at(page, "metadata.continue"));
     else
         patch_next(w);
 }
@@ -93,7 +101,7 @@ struct crd_change {
     bool trims; /* storedVersions */
 };
 
-static void patch_crd(struct rewrite *w, enum step step, const struct json *crd, struct crd_change c, int64_t wall_us)
+static void patch_crd(struct rewrite *w, enum step step, const struct json *crd, struct crd_change c)
 {
     SCOPED_DOC struct json_doc *d = json_doc_new();
     SCOPED(buf_release) struct buf text = {0};
@@ -102,7 +110,7 @@ static void patch_crd(struct rewrite *w, enum step step, const struct json *crd,
                     json_string_at(crd, "metadata.resourceVersion"));
     if (json_size(json_at(crd, "status.conditions")) > 0)
         json_set(d, status, "conditions", json_copy(d, json_at(crd, "status.conditions")));
-    json_set_int(d, condition_set(d, status, "StorageMigrating", c.status, c.reason, c.message, wall_us),
+    json_set_int(d, condition_set(d, status, "StorageMigrating", c.status, c.reason, c.message, w->now_us),
                  "observedGeneration", json_int_at(crd, "metadata.generation", 0));
 
     for (struct json_iterator i = json_iterate(json_at(crd, "spec.versions")); c.trims && json_next(&i);) {
@@ -118,16 +126,16 @@ static void patch_crd(struct rewrite *w, enum step step, const struct json *crd,
                                           arena_slice(w->arena, buf_slice(&text))};
 }
 
-static void mark(struct rewrite *w, const struct json *crd, int64_t wall_us)
+static void mark(struct rewrite *w, const struct json *crd)
 {
     const char *message = arena_printf(w->arena, "Migration %s is running", w->name);
     w->crd_uid = arena_strdup(w->arena, json_string_at(crd, "metadata.uid"));
     w->generation = json_int_at(crd, "metadata.generation", 0);
-    patch_crd(w, MARK, crd, (struct crd_change){"True", "MigrationRunning", message, false}, wall_us);
+    patch_crd(w, MARK, crd, (struct crd_change){"True", "MigrationRunning", message, false});
 }
 
 /* After a change of the CRD, the objects may be in several versions. */
-static void settle(struct rewrite *w, const struct json *crd, int64_t wall_us)
+static void settle(struct rewrite *w, const struct json *crd)
 {
     static const struct crd_change failed = {"False", "MigrationFailed", "The migration has failed", false};
     static const struct crd_change succeeded = {
@@ -139,13 +147,13 @@ static void settle(struct rewrite *w, const struct json *crd, int64_t wall_us)
         w->step = OVER;
         return;
     }
-    patch_crd(w, SETTLE, crd, w->result.code == 0 ? succeeded : failed, wall_us);
+    patch_crd(w, SETTLE, crd, w->result.code == 0 ? succeeded : failed);
 }
 
 /* --- responses --- */
 
 /* `o` is NULL for an absent object. */
-static void take_success(struct rewrite *w, const struct json *o, int64_t wall_us)
+static void take_success(struct rewrite *w, const struct json *o)
 {
     const bool ends_object = w->step == PATCH || w->step == CONFIRM;
     if (w->step != READ && w->step != READ_AGAIN) /* these repeat after a conflict */
@@ -153,11 +161,11 @@ static void take_success(struct rewrite *w, const struct json *o, int64_t wall_u
 
     if (w->step == READ && o == NULL) {
         w->crd_path = NULL;
-        list(w, SLICE(""));
+        list(w, LIST, SLICE(""));
     } else if (w->step == READ) {
-        mark(w, o, wall_us);
+        mark(w, o);
     } else if (w->step == MARK) {
-        list(w, SLICE(""));
+        list(w, LIST, SLICE(""));
     } else if (w->step == LIST) {
         take_page(w, o);
     } else if (ends_object && ++w->done % CHECK_AFTER_OBJECTS == 0) {
@@ -167,8 +175,12 @@ static void take_success(struct rewrite *w, const struct json *o, int64_t wall_u
         end(w);
     } else if (ends_object || w->step == CHECK) {
         patch_next(w);
+    } else if (w->step == VERIFY && json_string_at(o, "metadata.continue").size > 0) {
+        list(w, VERIFY, json_string_at(o, "metadata.continue"));
+    } else if (w->step == VERIFY) {
+        end(w);
     } else if (w->step == READ_AGAIN) {
-        settle(w, o, wall_us);
+        settle(w, o);
     } else {
         w->step = OVER;
     }
@@ -183,6 +195,11 @@ static bool is_refusal(int status)
 static enum rewrite_next take_error(struct rewrite *w, int status, const struct err *why)
 {
     const bool is_refused = is_refusal(status);
+    if (!is_refused && w->step == VERIFY) { /* only another pass may help */
+        (void)err_set(&w->result, ERR_UNAVAILABLE, "retrying after the final check: %s", why->message); /* the result */
+        w->step = OVER;
+        return REWRITE_IS_OVER;
+    }
     if (!is_refused && ++w->attempts < ATTEMPTS_MAX) {
         if (w->step == MARK || w->step == SETTLE)
             get(w, w->step == MARK ? READ : READ_AGAIN, w->crd_path, NULL);
@@ -193,7 +210,7 @@ static enum rewrite_next take_error(struct rewrite *w, int status, const struct 
         (void)err_set(&w->result, is_refused ? ERR_INVALID : ERR_UNAVAILABLE, "%zu/%zu not yet migrated. %s: %s",
                       w->count - w->done, w->count, is_refused ? REWRITE_REFUSED : "retrying after an error",
                       why->message); /* the result */
-    if (is_refused && (w->step == LIST || w->step == PATCH || w->step == CONFIRM || w->step == CHECK))
+    if (is_refused && w->step >= LIST && w->step <= VERIFY)
         end(w);
     else
         w->step = OVER;
@@ -207,9 +224,11 @@ enum rewrite_next rewrite_take(struct rewrite *w, int status, struct slice body,
     struct json *o = NULL;
     struct err bad;
     const bool may_be_absent = w->step == READ || w->step == PATCH || w->step == CONFIRM || w->step == CHECK;
+    w->now_us = wall_us;
     if (status == 0 && json_parse(d, body, &o, &bad) != 0)
         return take_error(w, ERR_UNAVAILABLE, &bad);
-    if (status == 0 && w->step == LIST && !slice_has_suffix(json_string_at(o, "kind"), SLICE("List")))
+    if (status == 0 && (w->step == LIST || w->step == VERIFY) &&
+        !slice_has_suffix(json_string_at(o, "kind"), SLICE("List")))
         return take_error(w, err_set(&bad, ERR_UNAVAILABLE, "%s: no list", w->request.path), &bad);
     if (status != 0 && !(may_be_absent && kube_proves_absence(status, body)))
         return take_error(w, status, why);
@@ -223,11 +242,12 @@ enum rewrite_next rewrite_take(struct rewrite *w, int status, struct slice body,
         patch_next(w); /* the same object */
         return take_error(w, ERR_NOT_FOUND, &w->miss);
     }
-    take_success(w, o, wall_us);
+    take_success(w, o);
     return w->step == OVER ? REWRITE_IS_OVER : REWRITE_CONTINUES;
 }
 
-struct rewrite *rewrite_new(struct arena *arena, const struct resource *r, const struct object *migration)
+struct rewrite *rewrite_new(struct arena *arena, const struct resource *r, const struct object *migration,
+                            int64_t since_us)
 {
     struct rewrite *w = arena_alloc(arena, sizeof *w);
     *w = (struct rewrite){
@@ -237,10 +257,11 @@ struct rewrite *rewrite_new(struct arena *arena, const struct resource *r, const
         .name = arena_strdup(arena, migration->name),
         .uid = arena_strdup(arena, slice_str(migration->uid)),
         .own_path = resource_path(arena, resource_find(MIGRATIONS), SLICE(""), migration->name, NULL),
+        .since_us = since_us,
     };
 
     if (resource_find(r->name) != NULL) {
-        list(w, SLICE(""));
+        list(w, LIST, SLICE(""));
     } else {
         w->crd_path = resource_path(arena, resource_find(DEFINITIONS_RESOURCE), SLICE(""), slice_str(r->name), NULL);
         get(w, READ, w->crd_path, NULL);

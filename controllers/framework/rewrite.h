@@ -22,8 +22,9 @@ struct rewrite_request {
 
 enum rewrite_next { REWRITE_CONTINUES, REWRITE_PAUSES, REWRITE_IS_OVER };
 
-/* It lives in `arena`, and ends early if `migration` is deleted. */
-struct rewrite *rewrite_new(struct arena *arena, const struct resource *r, const struct object *migration);
+/* It lives in `arena`, and ends early if `migration` is deleted. That began at the wall time `since_us`. */
+struct rewrite *rewrite_new(struct arena *arena, const struct resource *r, const struct object *migration,
+                            int64_t since_us);
 const struct rewrite_request *rewrite_request(const struct rewrite *w);
 enum rewrite_next rewrite_take(struct rewrite *w, int status, struct slice body, const struct err *why,
                                int64_t wall_us);

@@ -73,10 +73,11 @@ static void patch_status(struct plan *plan, const struct object *o, struct json 
     plan_waits(plan);
 }
 
-static void plan_run(const struct view *v, struct plan *plan, const struct object *o, const struct resource *r)
+static void plan_run(const struct view *v, struct plan *plan, const struct object *o, const struct resource *r,
+                     int64_t running_ms)
 {
     struct json *done = json_new_object(plan->doc);
-    plan_rewrite(plan, MIGRATIONS, rewrite_new(&plan->arena, r, o));
+    plan_rewrite(plan, MIGRATIONS, rewrite_new(&plan->arena, r, o, v->wall_us - running_ms * 1000));
     set_stopped(v, plan->doc, done);
     (void)condition_set(plan->doc, done, "Succeeded", "True", "StorageVersionMigrationSucceeded", "Migration completed",
                         v->wall_us); /* it is in `done` */
@@ -121,7 +122,7 @@ static void advance(const struct view *v, struct plan *plan, const struct object
         if (failure[0] != '\0')
             set_running(v, plan->doc, status, failure);
         plan_status(plan, MIGRATIONS, migration, status);
-        plan_run(v, plan, o, r);
+        plan_run(v, plan, o, r, ms);
     }
 }
 

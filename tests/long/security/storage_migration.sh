@@ -1,18 +1,19 @@
 #!/usr/bin/env bash
 # A StorageVersionMigration moves every Secret to a new key while clients write, and a CRD's objects to a new version.
-# It waits while the masters' keys differ, and fails if an object is refused.
+# It waits while the masters' keys differ, follows a change of the keys, and fails if an object is refused.
 . tests/e2e/lib/lib.sh
 count=1100 # three pages
-declare -A secrets=([old]=$(head -c 32 /dev/urandom | base64) [new]=$(head -c 32 /dev/urandom | base64))
+declare -A secrets
+for name in old new last; do secrets[$name]=$(head -c 32 /dev/urandom | base64); done
 keys() { # master, the keys' names with the one that encrypts first
     local name list=
     for name in "${@:2}"; do list+="{name: $name, secret: '${secrets[$name]}'},"; done
     echo "{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration,
-        resources: [{resources: [secrets], providers: [{aesgcm: {keys: [$list]}}]}]}" >"$work/new"
+        resources: [{resources: [secrets, events], providers: [{aesgcm: {keys: [$list]}}]}]}" >"$work/new"
     mv "$work/new" "$work/master-$1.yaml"
 }
 all_keys() { for i in 1 2 3; do keys "$i" "$@"; done; }
-stored_keys() { rsctl get -k secrets -A | grep -ao '^k8s:enc:aesgcm:v1:[^:]*' | sort | uniq -c; }
+stored_keys() { rsctl get -k "${1:-secrets}" -A | grep -ao '^k8s:enc:aesgcm:v1:[^:]*' | sort | uniq -c; }
 migrate() { # name, group, resource
     kubectl create -f - >/dev/null <<YAML || fail "the migration $1"
 apiVersion: storagemigration.k8s.io/v1
@@ -20,6 +21,10 @@ kind: StorageVersionMigration
 metadata: {name: $1}
 spec: {resource: {group: "$2", resource: $3}}
 YAML
+}
+signal_controllers() { # signal, masters
+    local master
+    for master in "${@:2}"; do kill "-$1" "$(awk 'NR == 1 {print $1}' "$CLUSTER_DIR/pids/$master.controllers")"; done
 }
 state() {
     kubectl get storageversionmigration "$1" -o json |
@@ -56,8 +61,29 @@ until_output 120 "the first" '^Succeeded' state first
 [ "$(stored_keys | xargs)" = "$((count - 2)) k8s:enc:aesgcm:v1:new" ] || fail "the keys in the store: $(stored_keys)"
 until_output 120 "the second" '^Succeeded' state second
 
-step "new processes without the old key read everything"
-all_keys new
+step "the keys change while it runs; one Secret is being deleted, and one is immutable"
+kubectl patch secret s0 -p '{"metadata":{"finalizers":["example.com/keep"]}}' >/dev/null &&
+    kubectl delete secret s0 --wait=false >/dev/null && kubectl patch secret s1 -p '{"immutable":true}' >/dev/null ||
+    fail "the special Secrets"
+kubectl create -f - >/dev/null <<<'{"apiVersion": "v1", "kind": "Event", "metadata": {"name": "e"},
+    "involvedObject": {"namespace": "default"}}' || fail "an Event"
+all_keys old new last
+leader=$(kubectl -n kube-system get lease kube-controller-manager -o 'jsonpath={.spec.holderIdentity}')
+migrate third "" secrets
+until_output 60 "it has begun" ':old$' stored_keys
+signal_controllers STOP master-{1,2,3} # so that they meet no moment at which the masters differ
+all_keys last new old
+sleep 10
+signal_controllers CONT "$leader"
+until_output 120 "the third" '^Succeeded' state third
+signal_controllers CONT master-{1,2,3}
+[ "$(stored_keys | xargs)" = "$((count - 2)) k8s:enc:aesgcm:v1:last" ] || fail "the keys in the store: $(stored_keys)"
+migrate events events.k8s.io events
+until_output 60 "the Events" '^Succeeded' state events
+[[ $(stored_keys events | xargs) =~ ^[0-9]+\ k8s:enc:aesgcm:v1:last$ ]] || fail "Events' keys: $(stored_keys events)"
+
+step "new processes without the old keys read everything"
+all_keys last
 for i in 1 2 3; do
     keelson kill "master-$i" >/dev/null && keelson start "master-$i" >/dev/null || fail "restart master-$i"
 done

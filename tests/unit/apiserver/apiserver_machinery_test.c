@@ -70,10 +70,18 @@ static void a_migration_waits_while_the_masters_keys_differ(void **state)
     struct fixture *f = *state;
     expect(f, "POST " MAPS, "{'metadata':{'name':'m'}}", 201, "");
     expect(f, line, "{}", 200, "");
+    expect(f, "GET " MAPS "?checkKeys=0", "", 200, "'name':'m'");
+    direct_put(&f->d, SLICE("/registry/masterleases/10.0.0.2"),
+               SLICE("{\"address\":\"10.0.0.2\",\"port\":6443,\"minor\":37,\"keys\":\"none\"}"));
+    direct_run_ms(&f->d, 4000);
+    expect(f, "GET " MAPS "?checkKeys=4000", "", 503, "may not have stated their newest keys");
+    expect(f, "GET " MAPS "?checkKeys=10000", "", 200, "'name':'m'");
+
     direct_put(&f->d, SLICE("/registry/masterleases/10.0.0.2"),
                SLICE("{\"address\":\"10.0.0.2\",\"port\":6443,\"minor\":37,\"keys\":\"other\"}"));
     direct_run_ms(&f->d, 4000);
     expect(f, line, "{}", 503, "encryption configurations differ");
+    expect(f, "GET " MAPS "?checkKeys=10000", "", 503, "encryption configurations differ");
     expect(f, "PATCH " MAPS "/m", "{}", 200, "");
 }
 

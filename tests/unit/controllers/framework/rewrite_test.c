@@ -14,6 +14,7 @@
 #define ITEM(name) "{\"metadata\":{\"namespace\":\"n\",\"name\":\"" name "\"}}"
 #define PAGE(token, items)                                                                                             \
     "{\"kind\":\"PartialObjectMetadataList\",\"metadata\":{\"continue\":\"" token "\"},\"items\":[" items "]}"
+#define VERIFY NOTES "?limit=500&checkKeys=7000"
 #define ABSENT "{\"details\":{\"name\":\"x\"}}"
 
 struct fixture {
@@ -42,7 +43,7 @@ static int setup(void **state)
     struct object *migration;
     assert_ok(
         object_new(SLICE("{\"metadata\":{\"name\":\"m\",\"uid\":\"u\",\"resourceVersion\":\"1\"}}"), &migration, NULL));
-    f->w = rewrite_new(&f->arena, &notes, migration);
+    f->w = rewrite_new(&f->arena, &notes, migration, -7000000);
     object_unref(migration);
 
     respond(f, CRD_PATH, 0, CRD("1"));
@@ -69,6 +70,7 @@ static void a_deleted_object_needs_no_rewrite(void **state)
     assert_int_equal(rewrite_request(f->w)->patch.size, 0);
     respond(f, NOTE("a"), ERR_NOT_FOUND, ABSENT);
     respond(f, NOTE("b"), 0, "{}");
+    respond(f, VERIFY, 0, PAGE("", ITEM("b")));
     respond(f, CRD_PATH, 0, CRD("1"));
     assert_true(patch_has(f, "\"storedVersions\":[\"v2\"]") && patch_has(f, "\"resourceVersion\":\"7\""));
     assert_int_equal(respond(f, CRD_PATH "/status", 0, "{}"), REWRITE_IS_OVER);
@@ -114,9 +116,20 @@ static void a_changed_crd_needs_another_run(void **state)
     struct fixture *f = *state;
     respond(f, NOTE("a"), 0, "{}");
     respond(f, NOTE("b"), 0, "{}");
+    respond(f, VERIFY, 0, PAGE("", ITEM("b")));
     respond(f, CRD_PATH, 0, CRD("1"));
     assert_int_equal(respond(f, CRD_PATH "/status", ERR_CONFLICT, "{}"), REWRITE_PAUSES);
     assert_int_equal(respond(f, CRD_PATH, 0, CRD("2")), REWRITE_IS_OVER);
+    assert_int_equal(rewrite_result(f->w)->code, ERR_UNAVAILABLE);
+}
+
+static void an_object_under_a_former_key_needs_another_run(void **state)
+{
+    struct fixture *f = *state;
+    respond(f, NOTE("a"), 0, "{}");
+    respond(f, NOTE("b"), 0, "{}");
+    respond(f, VERIFY, 0, PAGE("a", ITEM("a")));
+    assert_int_equal(respond(f, VERIFY "&continue=a", ERR_UNAVAILABLE, "{}"), REWRITE_IS_OVER);
     assert_int_equal(rewrite_result(f->w)->code, ERR_UNAVAILABLE);
 }
 
@@ -128,6 +141,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(no_other_error_counts_as_done, setup, teardown),
         cmocka_unit_test_setup_teardown(a_refusal_fails_it, setup, teardown),
         cmocka_unit_test_setup_teardown(a_changed_crd_needs_another_run, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_object_under_a_former_key_needs_another_run, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
