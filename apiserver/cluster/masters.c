@@ -158,7 +158,7 @@ static void judge_silence(struct masters *m, uint64_t now, uint64_t write_ms)
         const uint64_t limit_ms = MASTER_SILENCE_MS + (was_alive ? WRITES_PER_BEAT * write_ms : 0);
         seen->alive = now - seen->changed_ms < limit_ms || strcmp(seen->address, m->address) == 0;
         for (size_t n = 0; was_alive && !seen->alive && n < ROLL_CALL_LEASES; n++)
-            roll_call_start(&m->roll_calls.of[n]); /* a standby may have run on its host */
+            roll_call_start(&m->roll_calls.of_standby[n]); /* a standby may have run on its host */
     }
     qsort(m->seen, m->seen_count, sizeof m->seen[0], by_address);
 }

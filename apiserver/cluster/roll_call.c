@@ -21,7 +21,7 @@ static void responded(struct self_call *call, int http_status, struct slice body
         roll_call_start(c);
 }
 
-/* Without a standby the patch changes nothing, so nothing is written. */
+/* Without a standby the patch changes nothing or fails, so nothing is written. */
 void roll_call_start(struct roll_call *c)
 {
     c->repeats = c->call.open;
@@ -29,21 +29,32 @@ void roll_call_start(struct roll_call *c)
         self_send(&c->call, "PATCH");
 }
 
+static void roll_call_init(struct roll_call *c, struct apiserver *a, const char *lease, const char *type,
+                           const char *patch)
+{
+    self_init(&c->call, a, responded);
+    c->call.content_type = type;
+    buf_printf(&c->call.path, "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/%s", lease);
+    buf_append_str(&c->call.body, patch);
+}
+
 void roll_calls_init(struct roll_calls *all, struct apiserver *a)
 {
     for (size_t i = 0; i < ROLL_CALL_LEASES; i++) {
-        struct self_call *call = &all->of[i].call;
-        self_init(call, a, responded);
-        call->content_type = "application/merge-patch+json";
-        buf_printf(&call->path, "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/%s", components[i].lease);
-        buf_append_str(&call->body, "{\"metadata\":{\"annotations\":{\"" STANDBY_ANNOTATION "\":null}}}");
+        roll_call_init(&all->of[i], a, components[i].lease, "application/merge-patch+json",
+                       "{\"metadata\":{\"annotations\":{\"" STANDBY_ANNOTATION "\":null}}}");
+        roll_call_init(&all->of_standby[i], a, components[i].lease, "application/json-patch+json",
+                       "[{\"op\":\"remove\",\"path\":\"" STANDBY_POINTER "\"},"
+                       "{\"op\":\"copy\",\"from\":\"/spec/holderIdentity\",\"path\":\"" STANDBY_POINTER "\"}]");
     }
 }
 
 void roll_calls_release(struct roll_calls *all)
 {
-    for (size_t i = 0; i < ROLL_CALL_LEASES; i++)
+    for (size_t i = 0; i < ROLL_CALL_LEASES; i++) {
         self_release(&all->of[i].call);
+        self_release(&all->of_standby[i].call);
+    }
 }
 
 struct roll_call *roll_call_of_watch(const struct api_request *r, const struct selection *s)

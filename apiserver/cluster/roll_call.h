@@ -19,6 +19,7 @@ struct roll_call {
 
 struct roll_calls {
     struct roll_call of[ROLL_CALL_LEASES];
+    struct roll_call of_standby[ROLL_CALL_LEASES]; /* the leader need not respond to these */
 };
 
 void roll_calls_init(struct roll_calls *all, struct apiserver *a);

@@ -13,6 +13,7 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/kube/client/client_metrics.h"
+#include "common/kube/client/elect_signs.h"
 #include "common/kube/client/multiplex.h"
 #include "common/kube/client/adaptive_timeout.h"
 
@@ -48,6 +49,7 @@ struct kube_client {
     void (*fenced)(void *arg);
     void *fenced_arg;
     struct kube_informer_counts informers;
+    uint64_t writes;
     struct metrics *metrics; /* may be NULL */
     char heartbeat_phase[8];
     bool multiplexes, is_cut_off;
@@ -112,6 +114,7 @@ struct kube_client *kube_client_new(struct env *env, const struct kube_client_op
 
 struct env *kube_client_env(struct kube_client *c) { return c->env; }
 
+uint64_t kube_client_writes(const struct kube_client *c) { return c->writes; }
 struct kube_informer_counts *kube_client_informers(struct kube_client *c) { return &c->informers; }
 
 void kube_client_set_cut_off(struct kube_client *c, bool is_cut_off) { c->is_cut_off = is_cut_off; }
@@ -538,6 +541,7 @@ static void start_call(struct kube_client *c, struct kube_call *call, const char
         r->leads = mem_strdup(c->leads);
         r->holder = mem_strdup(c->holder);
     }
+    c->writes += strcmp(method, "GET") != 0 && !call->is_urgent;
     call->impl = r;
     if (c->queue.calls_max == 0 || call->is_urgent)
         send(r);

@@ -4,6 +4,7 @@
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/env/beat.h"
+#include "common/kube/client/elect_signs.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/client/adaptive_timeout.h"
 #include "common/kube/path.h"
@@ -19,6 +20,9 @@
 #define ROLL_CALL_PAUSE_WRITES 12 /* the time of so many writes passes between two roll calls of the standby */
 #define LENIENT_ROLL_CALL_MS 6000 /* replaces ROLL_CALL_MS after one slow holder has followed another */
 #define LENIENT_MS 30000          /* until the Lease has had its usual duration for so long */
+#define BUSY_WRITES_PER_S 10
+#define BUSY_MS 6000 /* a holder counts as busy for so long after such work, and may then be silent for as long */
+#define POLL_MS 100  /* leaves time for the read and the renewal within ROLL_CALL_MS */
 #define NEXT_SERVER_MS 100
 #define WRITE_ATTEMPTS 4
 /* Reads rather get lost than take long, and a long timeout delays the return from a partition. */
@@ -42,8 +46,10 @@
  *
  * While writes are slow, the holder multiplies lease_ms and renew_ms by the same factor. The Lease's duration tells the
  * other candidates. The holder alone may be slow, as behind a lossy link. So a standby whose own writes are quick then starts
- * roll calls, which compare their speeds. If the successor is slow too, a holder's work is the cause, and another change
- * would only add to it.
+ * roll calls, which compare their speeds. It spares a holder that says that it is busy. If the successor is slow too, a
+ * holder's work is the cause all the same, and another change would only add to it.
+ *
+ * A watch may lag. So the holder also polls the Lease while roll calls are likely, or its watch is known to be behind.
  *
  * A candidate whose host is cut off from the store (own_server.h) releases the Lease, and takes it only as a last resort. */
 struct elector {
@@ -61,6 +67,12 @@ struct elector {
     uint64_t lenient_until_ms;
     int64_t transitions; /* of the last Lease that we saw or renewed, and whether that was lengthened */
     bool is_lengthened;
+    bool has_busy_holder;
+    uint64_t counted_writes, counted_ms, busy_until_ms; /* of this process's work */
+    bool has_rival;          /* it has seen a standby, so there may be roll calls */
+    uint64_t doubt_until_ms; /* after an interruption of our watch, which starts a roll call */
+    uint64_t held_version;   /* of our last write */
+    bool is_polling;         /* `poll` is in flight */
     uint64_t claim_ms;    /* from then on we may take the standby's vacant place; 0: it is not vacant */
     uint64_t term_version;
     struct informer *watch; /* NULL unless it leads or stands by */
@@ -82,7 +94,8 @@ struct elector {
     struct buf patch;     /* the update in flight as a JSON patch; empty: none */
     struct buf held;      /* the Lease as we wrote it last, renewed without a look; empty: look first */
     uint64_t seen_lease_ms;
-    struct kube_call call;
+    struct kube_call call, poll;
+    struct timer next_poll;
     struct timer next, deadline; /* look or renew; lead no longer than this without a renewal */
     struct deferred closed_turn;
     struct closing close;
@@ -90,7 +103,7 @@ struct elector {
 
 static void end_if_closing(struct elector *e)
 {
-    if (e->close.begun && !e->busy && e->watches == 0)
+    if (e->close.begun && !e->busy && !e->is_polling && e->watches == 0)
         loop_defer(&e->env->loop, &e->closed_turn);
 }
 
@@ -105,6 +118,25 @@ static void lease_changed(void *arg, struct object *old, struct object *new);
 
 static void watch_refused(void *arg) { (void)arg; /* the looks remain */ }
 
+static void poll_soon(struct elector *e)
+{
+    if (!e->close.begun)
+        loop_timer_start(&e->env->loop, &e->next_poll, POLL_MS);
+}
+
+static void watch_interrupted(void *arg)
+{
+    struct elector *e = arg;
+    e->doubt_until_ms = clock_monotonic_ms(&e->env->clock) + e->options.retry_ms;
+    poll_soon(e);
+}
+
+static uint64_t version_of(const struct json *lease)
+{
+    const struct slice version = json_string_at(lease, "metadata.resourceVersion");
+    return version.size == 0 ? 0 : strtoull(version.data, NULL, 10);
+}
+
 static void update_watch(struct elector *e)
 {
     const bool wanted = e->options.standing_by != NULL && (e->leads || e->stands_by);
@@ -113,6 +145,7 @@ static void update_watch(struct elector *e)
         e->watches++;
         e->watch = informer_new(e->client, &(struct informer_options){.path = e->collection, .field_selector = selector, .optional = true,
                                                                       .changed = lease_changed, .absent = watch_refused, .arg = e});
+        informer_on_interruption(e->watch, watch_interrupted);
         mem_free(selector);
     } else if (!wanted && e->watch != NULL) {
         informer_close(e->watch, watch_closed, e);
@@ -232,11 +265,24 @@ static void set_deadline(struct elector *e, uint64_t deadline_ms)
 
 static uint64_t deadline_of_sent(const struct elector *e) { return e->sent_ms + (uint64_t)e->options.renew_ms * e->sent_factor; }
 
+static struct slice standby_of(const struct json *lease);
+
+static void note_own_write(struct elector *e, struct slice text)
+{
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    struct json *lease = NULL;
+    (void)json_parse(d, text, &lease, NULL); /* it then has no version */
+    e->held_version = version_of(lease);
+    e->has_rival |= standby_of(lease).size > 0;
+    poll_soon(e);
+}
+
 static void hold(struct elector *e, struct slice lease)
 {
     const uint64_t now = clock_monotonic_ms(&e->env->clock);
     const unsigned factor = adaptive_timeout_factor(&e->writes);
     buf_append_slice(&e->held, lease);
+    note_own_write(e, lease);
     set_deadline(e, deadline_of_sent(e));
     if (now < e->deadline_ms)
         lead(e);
@@ -248,7 +294,7 @@ static void hold(struct elector *e, struct slice lease)
         return;
     }
 
-    const bool is_slow = now - e->sent_ms > e->options.retry_ms / 2;
+    const bool is_slow = now - e->sent_ms > e->options.retry_ms / 2 && now >= e->busy_until_ms; /* else BUSY_MS binds it */
     const unsigned period_ms = e->options.retry_ms * (is_slow ? MIN(factor, (unsigned)PERIOD_FACTOR_MAX) : 1);
     again(e, now - e->sent_ms >= period_ms ? 0 : beat_delay_ms(&e->env->clock, period_ms, 0));
 }
@@ -316,10 +362,38 @@ static struct slice standby_of(const struct json *lease)
     return slice_equal(standby, json_string_at(lease, "spec.holderIdentity")) ? SLICE("") : standby;
 }
 
-static bool has_fenced_holder(const struct json *lease)
+static bool names_term(const struct json *lease, const char *annotation)
 {
-    const struct slice term = json_string(json_get(json_at(lease, "metadata.annotations"), FENCED_TERM_ANNOTATION));
+    const struct slice term = json_string(json_get(json_at(lease, "metadata.annotations"), annotation));
     return term.size > 0 && slice_equal(term, json_string_at(lease, "spec.acquireTime"));
+}
+
+static bool has_fenced_holder(const struct json *lease) { return names_term(lease, FENCED_TERM_ANNOTATION); }
+
+static bool is_slow_and_busy(struct elector *e)
+{
+    const uint64_t now = clock_monotonic_ms(&e->env->clock), writes = kube_client_writes(e->client);
+    if (now - e->counted_ms >= 1000) {
+        if ((writes - e->counted_writes) * 1000 >= BUSY_WRITES_PER_S * (now - e->counted_ms))
+            e->busy_until_ms = now + BUSY_MS;
+        e->counted_writes = writes;
+        e->counted_ms = now;
+    }
+    return e->options.standing_by != NULL && now < e->busy_until_ms && adaptive_timeout_factor(&e->writes) > 1;
+}
+
+/* The patch carries a change too, because a standby's roll calls may make every update conflict. */
+static void mark_busy(struct elector *e, struct json_doc *d, struct json *lease)
+{
+    const bool is_busy = is_slow_and_busy(e);
+    if (is_busy == names_term(lease, BUSY_TERM_ANNOTATION))
+        return;
+
+    const struct slice term = is_busy ? json_string_at(lease, "spec.acquireTime") : SLICE("");
+    json_set_string(d, json_ensure_object(d, lease, "metadata.annotations"), BUSY_TERM_ANNOTATION, term);
+    buf_append_str(&e->patch, ",{\"op\":\"add\",\"path\":\"" BUSY_TERM_POINTER "\",\"value\":");
+    json_print_string(term, &e->patch);
+    buf_append_char(&e->patch, '}');
 }
 
 /* A standby that has not won is probably gone. If it is not, it takes its place again. */
@@ -376,7 +450,9 @@ static void update(struct elector *e, struct json_doc *d, struct json *lease, bo
     set_times(e, d, spec, acquires);
     buf_append_str(&e->patch, "},{\"op\":\"replace\",\"path\":\"/spec\",\"value\":");
     json_print(spec, &e->patch);
-    buf_append_str(&e->patch, "}]");
+    buf_append_char(&e->patch, '}');
+    mark_busy(e, d, lease);
+    buf_append_char(&e->patch, ']');
     annotate(e, d, lease, acquires);
     send(e, lease, false);
 }
@@ -418,7 +494,9 @@ static void observe(struct elector *e, const struct json *lease)
     }
     note_duration(e, lease);
     const struct slice standby = standby_of(lease);
-    if (!renewed && e->is_named && standby.size == 0 && e->roll_call_end_ms == 0) {
+    const bool asks_holder = json_get(json_at(lease, "metadata.annotations"), STANDBY_ANNOTATION) == NULL && now >= e->doubt_until_ms;
+    e->has_busy_holder = names_term(lease, BUSY_TERM_ANNOTATION);
+    if (!renewed && e->is_named && asks_holder && e->roll_call_end_ms == 0) {
         e->roll_call_ms = now;
         e->roll_call_end_ms = now + (e->is_lengthened && now < e->lenient_until_ms ? LENIENT_ROLL_CALL_MS : ROLL_CALL_MS);
     }
@@ -477,6 +555,39 @@ static void confirm(struct elector *e, const struct json *lease)
         again(e, 0);
 }
 
+/* Another candidate's write may be a roll call, although the standby has taken its place again since. */
+static void polled(struct kube_call *call, int status, struct slice body, UNUSED const struct err *why)
+{
+    struct elector *e = call->data;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    struct json *lease = NULL;
+    e->is_polling = false;
+    end_if_closing(e);
+    poll_soon(e);
+    if (status != 0 || !e->leads || e->busy || json_parse(d, body, &lease, NULL) != 0 ||
+        version_of(lease) <= MAX(e->held_version, informer_version(e->watch)))
+        return;
+
+    buf_reset(&e->held);
+    if (shows_sent(e, json_get(lease, "spec")))
+        buf_append_slice(&e->held, body);
+    hurry(e);
+}
+
+/* A renewal in flight answers a roll call anyway, and the polls continue after it. */
+static void poll_lease(struct timer *t)
+{
+    struct elector *e = container_of(t, struct elector, next_poll);
+    if (!e->leads || e->watch == NULL || !e->has_rival || e->busy || e->is_polling)
+        return;
+    if (e->sent_factor == 1 && clock_monotonic_ms(&e->env->clock) >= e->doubt_until_ms && informer_version(e->watch) >= e->held_version)
+        return;
+
+    e->is_polling = true;
+    e->poll = (struct kube_call){.done = polled, .data = e, .is_urgent = true, .attempts_max = 1};
+    kube_get(e->client, &e->poll, e->path);
+}
+
 static bool is_roll_call_due(const struct elector *e);
 
 /* Times count from our own requests, so a stale event decides nothing. */
@@ -486,6 +597,7 @@ static void lease_changed(void *arg, struct object *old, struct object *new)
     struct json_doc *d = json_doc_new();
     const struct json *lease = new == NULL ? NULL : object_tree(new, d);
     if (e->leads) {
+        e->has_rival |= standby_of(lease).size > 0;
         confirm(e, lease);
         if (old != NULL && standby_of(lease).size == 0 && standby_of(object_tree(old, d)).size > 0)
             hurry(e);
@@ -553,8 +665,10 @@ static bool may_become_standby(const struct elector *e)
 /* A standby that was slow must learn of its recovery before the next holder becomes slow. */
 static bool is_roll_call_due(const struct elector *e)
 {
-    const bool is_slow = e->is_lengthened || (adaptive_timeout_factor(&e->writes) > 1 && is_just_renewed(e));
-    return e->is_named && is_slow && e->roll_call_end_ms == 0 && clock_monotonic_ms(&e->env->clock) >= e->next_roll_call_ms;
+    const uint64_t now = clock_monotonic_ms(&e->env->clock);
+    const bool is_spared = e->has_busy_holder && now - e->observed_ms < BUSY_MS;
+    const bool is_slow = (e->is_lengthened && !is_spared) || (adaptive_timeout_factor(&e->writes) > 1 && is_just_renewed(e));
+    return e->is_named && is_slow && e->roll_call_end_ms == 0 && now >= MAX(e->next_roll_call_ms, e->doubt_until_ms);
 }
 
 static void release(struct elector *e);
@@ -629,7 +743,7 @@ static struct json *newest_of(struct elector *e, struct json_doc *d, struct json
     mem_free(key);
 
     struct json *watched = object == NULL ? NULL : object_tree(object, d);
-    return shows_sent(e, json_get(watched, "spec")) ? watched : held;
+    return shows_sent(e, json_get(watched, "spec")) && version_of(watched) >= version_of(held) ? watched : held;
 }
 
 /* One write, as long as nobody else has written: its version guards it. */
@@ -732,6 +846,7 @@ struct elector *elector_new(struct kube_client *c, const struct elector_options 
     e->path = kube_path("/apis/coordination.k8s.io/v1/namespaces/%s/leases/%s", o->namespace, o->name);
     kube_client_on_fenced(c, on_fenced, e);
     timer_init(&e->next, look);
+    timer_init(&e->next_poll, poll_lease);
     timer_init(&e->deadline, too_late);
     deferred_init(&e->closed_turn, elector_free);
     loop_timer_start(&e->env->loop, &e->next, 0);
@@ -762,10 +877,13 @@ void elector_close(struct elector *e, void (*closed)(void *arg), void *arg)
     bool led = e->leads;
     kube_client_on_fenced(e->client, NULL, NULL);
     loop_timer_stop(&e->env->loop, &e->next);
+    loop_timer_stop(&e->env->loop, &e->next_poll);
     loop_timer_stop(&e->env->loop, &e->deadline);
     set_leading(e, false);
     set_standing_by(e, false);
     closing_begin(&e->close, closed, arg);
+    if (e->is_polling)
+        kube_cancel(e->client, &e->poll);
     if (led && !e->busy)
         release(e);
     timer_init(&e->deadline, give_up_release);

@@ -4,6 +4,7 @@
 #include "common/encoding/compressor.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/informer.h"
+#include "common/kube/client/elect_signs.h"
 #include "common/kube/client/informer_accept.h"
 #include "common/kube/client/informer_catch_up.h"
 #include "common/kube/client/reduce.h"
@@ -64,6 +65,7 @@ struct informer {
     bool failing, holds; /* holds: `replacing` was called with true */
     unsigned outages;    /* lists that found the store unavailable */
     uint64_t watched_ms; /* when the last watch began */
+    void (*interrupted)(void *arg); /* may be NULL */
     struct buf staged;   /* pointers to the list's new and changed objects, in its order */
     struct buf missing;  /* keys that it lacks, each with its NUL */
     size_t staged_at, missing_at; /* bytes that are applied */
@@ -571,7 +573,11 @@ static void watch_closed(struct kube_stream *s, int status, const struct err *wh
     if (clock_monotonic_ms(&i->env->clock) - i->watched_ms >= INFORMER_RETRY_MAX_MS) /* it may have had no event */
         i->retry_ms = INFORMER_RETRY_MIN_MS;
     pause_then(i, i->relist || status == ERR_EXPIRED || is_unserved(i, status));
+    if (status != 0 && i->interrupted != NULL)
+        i->interrupted(i->options.arg);
 }
+
+void informer_on_interruption(struct informer *i, void (*interrupted)(void *arg)) { i->interrupted = interrupted; }
 
 static void watch(struct informer *i)
 {

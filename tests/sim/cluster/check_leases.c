@@ -4,12 +4,10 @@
 #include "tests/sim/cluster/invariants.h"
 
 #include "tests/sim/cluster/faults.h"
-#include "tests/sim/cluster/http.h"
 #include "tests/sim/cluster/timeline.h"
 
 #define NODE_GRACE_US (50 * SECOND) /* then Kubernetes marks the Node as unknown */
-#define USUAL_LEASE_S 5
-#define TAKEOVER_US (40 * SECOND) /* after an outage */
+#define TAKEOVER_US (40 * SECOND)   /* after an outage */
 
 static bool renews_leadership(const struct object_write *w)
 {
@@ -18,17 +16,9 @@ static bool renews_leadership(const struct object_write *w)
            world.has_booted && !faults_excuse(UPSETS_LEADERS, TAKEOVER_US);
 }
 
-/* A holder that has lengthened its Lease gets roll calls, and sees them only through its watch. */
-static bool may_miss_roll_call(const struct object_write *w)
-{
-    return world_now() <= front_faults.late_lease_us + USUAL_LEASE_S * SECOND &&
-           json_int_at(w->before, "spec.leaseDurationSeconds", 0) > USUAL_LEASE_S;
-}
-
 static const char *check_same_term(const struct object_write *w)
 {
-    if (json_same(json_at(w->before, "spec.acquireTime"), json_at(w->after, "spec.acquireTime")) ||
-        may_miss_roll_call(w))
+    if (json_same(json_at(w->before, "spec.acquireTime"), json_at(w->after, "spec.acquireTime")))
         return NULL;
     return TEXT("is acquired by %s, although all masters work", json_string_at(w->after, "spec.holderIdentity").data);
 }

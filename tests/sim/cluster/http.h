@@ -13,7 +13,6 @@ struct front_faults {
     uint64_t lag_us;         /* of the watches that the next two select */
     const char *lagging;     /* a resource; may be NULL */
     uint32_t lagging_hashes; /* a bit for each hash of a client and a path */
-    uint64_t late_lease_us;  /* until then, a watch of the leaders' Leases holds back an event */
 };
 extern struct front_faults front_faults;
 

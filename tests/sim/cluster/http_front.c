@@ -128,8 +128,6 @@ static void write_chunk(struct http_exchange *x, struct bytes *bytes)
 
     struct chunk *c = NEW(struct chunk);
     c->due_us = world_now() + lag_us;
-    if (slice_has_suffix(s->x.request.path, SLICE("/kube-system/leases")))
-        front_faults.late_lease_us = MAX(front_faults.late_lease_us, c->due_us);
     c->bytes = bytes_ref(bytes);
     list_push_back(&s->late, &c->link);
     release_due(&s->release);

@@ -391,10 +391,8 @@ static void a_quick_standby_does_not_wait_for_the_long_lease_of_a_sick_leader(vo
 }
 
 /* Most stalls lengthen the Lease, so the standby starts a roll call while writes are quick again. */
-static void a_leader_survives_stalls_of_the_store(void **state)
+static void assert_survives_stalls(void)
 {
-    (void)state;
-    start_electors();
     w.sim.http.counted = "PATCH " B LEASE;
     for (unsigned i = 0; i < 40; i++) {
         for (w.sim.http.write_ms = 1500 + 20 * i; w.sim.http.write_ms > 0;
@@ -405,6 +403,93 @@ static void a_leader_survives_stalls_of_the_store(void **state)
     assert_true(w.sim.http.count > 10);
     assert_int_equal(w.terms, 1);
     assert_true(elector_stands_by(w.electors[1]));
+}
+
+static void a_leader_survives_stalls_of_the_store(UNUSED void **state)
+{
+    start_electors();
+    assert_survives_stalls();
+}
+
+static void a_leader_survives_stalls_while_its_watch_lags(UNUSED void **state)
+{
+    start_electors();
+    w.sim.http.lagging = "leases";
+    assert_survives_stalls();
+}
+
+static void call_roll(void)
+{
+    must_tell(&w.sim, "PATCH " LEASE, "{'metadata':{'annotations':{'keelson.io/standby':null}}}");
+}
+
+static void a_leader_answers_roll_calls_that_its_watch_lacks(UNUSED void **state)
+{
+    start_electors();
+    w.sim.http.frozen = A "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases?";
+    for (int i = 0; i < 15; i++) {
+        run(3100);
+        call_roll();
+    }
+    assert_int_equal(w.terms, 1);
+
+    w.sim.http.frozen = NULL;
+    run(60000);
+    w.sim.http.counted = "GET " A LEASE;
+    run(10000);
+    assert_int_equal(w.sim.http.count, 0);
+}
+
+static void free_call(struct kube_call *call, UNUSED int status, UNUSED struct slice body, UNUSED const struct err *why)
+{
+    mem_free(call);
+}
+
+/* The first candidate writes twenty times a second. */
+static void work(uint64_t ms)
+{
+    for (uint64_t i = 0; i < ms / 50; i++) {
+        struct kube_call *call = NEW(struct kube_call);
+        call->done = free_call;
+        kube_patch(w.clients[0], call, "/api/v1/namespaces/default", KUBE_PATCH_MERGE, SLICE("{}"));
+        run(50);
+    }
+}
+
+static void overload_the_leader(void)
+{
+    start_electors();
+    w.may_overlap = true;
+    w.sim.http.delayed = A;
+    w.sim.http.delayed_ms = 2000;
+    work(40000);
+    assert_int_equal(w.terms, 1);
+}
+
+static void a_slow_leader_stays_while_it_is_busy(UNUSED void **state)
+{
+    overload_the_leader();
+    run(15000);
+    assert_true(elector_leads(w.electors[1]));
+}
+
+static void a_busy_leader_that_is_cut_off_is_replaced(UNUSED void **state)
+{
+    overload_the_leader();
+    w.sim.http.held = A;
+    w.sim.http.held_ms = 10000;
+    run(8000);
+    assert_true(elector_leads(w.electors[1]));
+}
+
+static void a_busy_leader_that_exits_is_replaced_at_once(UNUSED void **state)
+{
+    overload_the_leader();
+    w.sim.http.held = A;
+    w.sim.http.held_ms = 10000;
+    call_roll();
+    run(500);
+    assert_true(elector_leads(w.electors[1]));
 }
 
 static void roll_calls_pause_while_all_writes_are_slow(void **state)
@@ -478,7 +563,7 @@ static void a_distant_leader_survives_roll_calls(void **state)
     start_electors();
 
     for (int i = 0; i < 20; i++) {
-        must_tell(&w.sim, "PATCH " LEASE, "{'metadata':{'annotations':{'keelson.io/standby':null}}}");
+        call_roll();
         run(10100);
     }
     assert_int_equal(w.terms, 1);
@@ -1009,6 +1094,11 @@ int main(void)
         CASE(slowness_that_follows_the_leader_moves_the_lease_once),
         CASE(a_quick_standby_does_not_wait_for_the_long_lease_of_a_sick_leader),
         CASE(a_leader_survives_stalls_of_the_store),
+        CASE(a_leader_survives_stalls_while_its_watch_lags),
+        CASE(a_leader_answers_roll_calls_that_its_watch_lacks),
+        CASE(a_slow_leader_stays_while_it_is_busy),
+        CASE(a_busy_leader_that_is_cut_off_is_replaced),
+        CASE(a_busy_leader_that_exits_is_replaced_at_once),
         CASE(roll_calls_pause_while_all_writes_are_slow),
         CASE(an_earlier_slow_period_does_not_delay_roll_calls),
         CASE(roll_calls_resume_when_only_the_leader_stays_slow),

@@ -15,6 +15,7 @@ struct candidate {
     struct kube_client *client;
     struct controllers *controllers;
     enum condition condition;
+    bool is_deaf;                     /* it renews its Lease, but learns nothing about it */
     unsigned pod_lists, other_writes; /* other_writes: of anything but the Lease */
 };
 
@@ -52,11 +53,17 @@ static void relay_finish(struct relay *r, int status)
 
 static void relay_timeout(struct timer *t) { relay_finish(container_of(t, struct relay, end), ERR_TIMEOUT); }
 
+static bool is_unheard(const struct relay *r)
+{
+    return r->from->is_deaf && strcmp(r->outer->method, "GET") == 0 &&
+           strstr(r->outer->url, "/kube-system/leases") != NULL;
+}
+
 static void relay_data(struct http_call *inner, struct slice bytes)
 {
     struct relay *r = inner->data;
     r->outer->http_status = inner->http_status;
-    if (r->from->condition == HEALTHY)
+    if (r->from->condition == HEALTHY && (!is_unheard(r) || slice_is(bytes, "\n")))
         r->outer->on_data(r->outer, bytes);
 }
 
@@ -75,7 +82,7 @@ static void relay_start(void *impl, struct http_call *c)
     list_push_back(&w->relays, &r->link);
     r->from->pod_lists += strstr(c->url, "/api/v1/pods?limit=") != NULL;
     r->from->other_writes += strcmp(c->method, "GET") != 0 && strstr(c->url, "/leases") == NULL;
-    if (r->from->condition != HEALTHY) {
+    if (r->from->condition != HEALTHY || (is_unheard(r) && c->on_data == NULL)) {
         loop_timer_start(&w->f->d.env.loop, &r->end, c->timeout_ms != 0 ? c->timeout_ms : c->silence_ms);
         return;
     }
@@ -363,6 +370,21 @@ static void a_false_alarm_changes_no_role(void **state)
     assert_int_equal(leader->pod_lists + standby->pod_lists, 2);
 }
 
+static void a_leader_need_not_answer_a_roll_call_for_the_standby(void **state)
+{
+    struct world *w = *state;
+    struct candidate *leader = the_one(w, leads), *standby = the_one(w, stands_by);
+    leader->is_deaf = true;
+    for (int i = 0; i < 5; i++) {
+        break_connections(w, standby, false);
+        run(w, 6100);
+        direct_put(&w->f->d, SLICE("/registry/masterleases/10.0.0.2"), SLICE("{}")); /* an API server's last sign */
+        run(w, 19000);
+    }
+    assert_ptr_equal(the_one(w, leads), leader);
+    assert_int_equal(leader->pod_lists, 1);
+}
+
 static void a_dead_standby_is_replaced(void **state)
 {
     struct world *w = *state;
@@ -435,6 +457,7 @@ int main(void)
         CASE(an_older_api_server_costs_a_list),
         CASE(a_leader_that_nobody_has_replaced_continues_with_its_caches),
         CASE(a_false_alarm_changes_no_role),
+        CASE(a_leader_need_not_answer_a_roll_call_for_the_standby),
         CASE(a_dead_standby_is_replaced),
         CASE(a_standby_whose_host_is_lost_is_replaced),
         CASE(a_foreign_holder_keeps_its_whole_lease),
