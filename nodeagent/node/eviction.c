@@ -119,6 +119,18 @@ uint64_t eviction_amount(const struct eviction_threshold *t, uint64_t capacity)
     return node_margin_of(t->margin, capacity);
 }
 
+/* The datasets of one ZFS pool have different capacities, but share their free space. They are read in turn. */
+bool eviction_images_may_help(const struct eviction_threshold *due,
+                              const struct eviction_reading readings[EVICTION_RESOURCES])
+{
+    const bool inodes = eviction_kind(due->resource) == EVICTION_INODES;
+    const struct eviction_reading own = readings[due->resource],
+                                  images = readings[inodes ? EVICTION_IMAGE_INODES : EVICTION_IMAGE_DISK];
+    const uint64_t amount = eviction_amount(due, own.capacity);
+    const uint64_t gap = MAX(own.available, images.available) - MIN(own.available, images.available);
+    return images.available < amount && (images.capacity == own.capacity || gap <= amount / 100);
+}
+
 enum eviction_resource eviction_kind(enum eviction_resource r)
 {
     switch (r) {

@@ -64,6 +64,9 @@ eviction_check(struct eviction *e, const struct eviction_reading readings[EVICTI
 bool eviction_pressure(const struct eviction *e, enum eviction_resource r, uint64_t now_ms);
 uint64_t eviction_amount(const struct eviction_threshold *t,
                          uint64_t capacity); /* the minimum that must stay available */
+/* Whether images take space or inodes from the file system of this due threshold. */
+bool eviction_images_may_help(const struct eviction_threshold *due,
+                              const struct eviction_reading readings[EVICTION_RESOURCES]);
 
 struct eviction_pod {
     int64_t priority;

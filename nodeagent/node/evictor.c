@@ -323,14 +323,6 @@ static bool shares_shortage(const struct evictor *e, enum eviction_resource r)
            one->available < eviction_amount(e->due, one->capacity);
 }
 
-/* The capacities are not compared, because the datasets of one ZFS pool have different ones. */
-static bool images_may_help(const struct evictor *e, const struct eviction_threshold *t)
-{
-    const bool inodes = eviction_kind(t->resource) == EVICTION_INODES;
-    const struct eviction_reading *images = &e->readings[inodes ? EVICTION_IMAGE_INODES : EVICTION_IMAGE_DISK];
-    return images->available < eviction_amount(t, e->readings[t->resource].capacity);
-}
-
 /* The ranking counts all that an eviction frees on the short file system. A container often crashes when it has
  * filled the disk. Only a CRI runtime keeps the writable layers apart from a pod's other files. */
 static void add_ranking(struct evictor *e, const struct pod *p)
@@ -603,7 +595,7 @@ static void look(struct timer *timer)
 
     const bool files = due != NULL && eviction_kind(due->resource) != EVICTION_MEMORY && due->resource != EVICTION_PIDS;
     if (files && !e->images_gone) {
-        if (images_may_help(e, due))
+        if (eviction_images_may_help(due, e->readings))
             agent_runtime_collect_images(e->a);
         e->images_gone = !is_being_freed(e, e->evicted_ms, FILES_FREED_MS); /* a victim still has its images */
         e->images_gone_ms = now_ms;

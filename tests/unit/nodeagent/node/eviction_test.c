@@ -75,6 +75,27 @@ static void a_full_disk_hides_no_other_shortage(void **state)
     }
 }
 
+static void only_images_on_the_short_disk_go(UNUSED void **state)
+{
+    static const struct {
+        struct eviction_reading images;
+        bool helps;
+    } cases[] = {
+        {{50000, 1000000}, true}, /* the same file system */
+        {{49990, 300000}, true},  /* a dataset of the same pool */
+        {{80000, 100000}, false}, /* a small disk that is nearly empty */
+        {{900000, 1000000}, false},
+    };
+    struct eviction_reading r[EVICTION_RESOURCES] = {[EVICTION_DISK] = {50000, 1000000}};
+    struct eviction e;
+    assert_ok(eviction_parse("nodefs.available<10%", "", "", &e, NULL));
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        r[EVICTION_IMAGE_DISK] = cases[i].images;
+        assert_int_equal(eviction_images_may_help(eviction_check(&e, r, 1000), r), cases[i].helps);
+    }
+}
+
 static void who(void **state)
 {
     /* In the order in which they go. */
@@ -89,6 +110,7 @@ static void who(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(thresholds), cmocka_unit_test(when), cmocka_unit_test(who),
+                                       cmocka_unit_test(only_images_on_the_short_disk_go),
                                        cmocka_unit_test(a_full_disk_hides_no_other_shortage)};
     return RUN_TESTS(tests);
 }
