@@ -54,6 +54,20 @@ sed -i 's/ --feature-gates=HPAScaleToZero=false//' "$CLUSTER_DIR/cluster.json"
 out=$(keelson upgrade --dry-run 2>&1) || fail "the dry run: $out"
 refuse "the dry run" rita "$out"
 
+step "it names a template without an image volume's reference only if its controller would be refused"
+template='template: {metadata: {labels: {a: b}},
+    spec: {containers: [{name: c, image: i}], volumes: [{name: v, image: {}}]'
+for kind in Deployment DaemonSet; do
+    expect "a $kind" created "$(create "{apiVersion: apps/v1, kind: $kind, metadata: {name: bare},
+        spec: {selector: {matchLabels: {a: b}}, $template}}}}")"
+done
+expect "a CronJob" created "$(create "{apiVersion: batch/v1, kind: CronJob, metadata: {name: bare},
+    spec: {schedule: '@yearly', jobTemplate: {spec: {$template, restartPolicy: Never}}}}}}")"
+is_refused "CronJob default/bare: an image volume has no reference" --dry-run
+expect "the dry run" "Deployment default/bare: " "$out"
+refuse "the dry run" DaemonSet "$out"
+kubectl delete deployment,daemonset,cronjob bare >/dev/null || fail "delete the workloads"
+
 step "it names the hosts and egress policies that the new defaults affect, until they are changed"
 jq 'del(.policiesCoverNode)' "$CLUSTER_DIR/cluster.json" >"$work/json" && mv "$work/json" "$CLUSTER_DIR/cluster.json"
 { create '{apiVersion: networking.k8s.io/v1, kind: IngressClass, metadata: {name: own},

@@ -236,6 +236,17 @@ static const struct collection {
     {"MutatingWebhookConfiguration", ADMISSION "mutatingwebhookconfigurations", see_admission},
 };
 
+/* Other controllers create pods, whose `reference` a webhook can still fill in. */
+static void see_creator(struct review *r, const char *kind, const struct json *o)
+{
+    const struct json *spec = json_at(o, strcmp(kind, "CronJob") == 0 ? "spec.jobTemplate.spec" : "spec");
+    bool lacks = false;
+    for (struct json_iterator i = json_iterate(json_at(spec, "template.spec.volumes")); json_next(&i);)
+        lacks |= json_get(i.value, "image") != NULL && json_string_at(i.value, "image.reference").size == 0;
+    if (lacks)
+        affect(r, kind, o, "an image volume has no reference, so its next Job or ReplicaSet would be refused");
+}
+
 static int see_item(void *review, const struct json *item, UNUSED struct err *why)
 {
     struct review *r = review;
@@ -294,6 +305,8 @@ static int review_plaintext(const struct cluster *c, const char *metrics, struct
 static int find_affected(const struct cluster *c, struct api *api, struct buf *out, struct err *reterr)
 {
     static const struct collection definitions = {"CustomResourceDefinition", DEFINITIONS, see_definition};
+    static const struct collection creators[] = {{"Deployment", "/apis/apps/v1/deployments", see_creator},
+                                                 {"CronJob", "/apis/batch/v1/cronjobs", see_creator}};
     const struct kv_op read = {.kind = KV_OP_RANGE, .range.span.key = SLICE(RELEASE_KEY)};
     SCOPED(buf_release) struct buf text = {0}, metrics = {0};
     SCOPED_DOC struct json_doc *d = json_doc_new();
@@ -301,6 +314,9 @@ static int find_affected(const struct cluster *c, struct api *api, struct buf *o
     int rv = members_do(c, &read, &text, reterr);
     if (rv != 0)
         return rv;
+
+    for (size_t i = 0; i < ARRAY_LEN(creators); i++) /* in every cluster */
+        visit(&(struct review){.api = api, .out = out}, &creators[i]);
 
     (void)json_parse(d, buf_slice(&text), &record, NULL); /* without a record, an API server is lenient */
     const bool has_old_rules = json_int_at(record, "created", 0) == 0;
