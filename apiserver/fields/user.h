@@ -5,7 +5,7 @@
 #include "common/base.h"
 #include "common/encoding/json.h"
 
-/* As many as a request may have headers. Each RBAC binding is compared with all groups. */
+/* As many as a request may have headers. */
 #define USER_GROUPS_MAX 16384
 
 struct pending_webhooks;

@@ -57,11 +57,15 @@ static enum decision never(const struct authorizer *z, const struct user *u, con
 }
 
 static const struct mode_type {
-    const char *name;
+    const char *name, *label; /* the label is its name in an AuthorizationConfiguration */
     /* NULL: the mode's webhook decides. */
     enum decision (*decide)(const struct authorizer *z, const struct user *u, const struct attributes *a,
                             struct ruling *r);
-} types[] = {{"Node", by_node}, {"RBAC", by_rbac}, {"Webhook", NULL}, {"AlwaysAllow", always}, {"AlwaysDeny", never}};
+} types[] = {{"Node", "node", by_node},
+             {"RBAC", "rbac", by_rbac},
+             {"Webhook", "default", NULL},
+             {"AlwaysAllow", "alwaysallow", always},
+             {"AlwaysDeny", "alwaysdeny", never}};
 
 struct mode *modes_add(struct modes *m, struct slice type)
 {
@@ -123,6 +127,11 @@ bool modes_have(const struct modes *m, const char *name)
     return false;
 }
 
+static const char *label_of(const struct mode *m)
+{
+    return m->webhook != NULL && m->webhook->name != NULL ? m->webhook->name : m->type->label;
+}
+
 enum decision modes_decide(const struct authorizer *z, const struct user *u, const struct attributes *a,
                            struct ruling *r)
 {
@@ -142,7 +151,12 @@ enum decision modes_decide(const struct authorizer *z, const struct user *u, con
             buf_reset(&r->reason);
             buf_reset(&r->error);
         }
-        ruling_reason(r, buf_slice(&one.reason));
+        if (decision == DECISION_NONE && one.reason.size > 0) {
+            SCOPED_TEXT char *named = mem_printf("%s: %s", label_of(m), one.reason.data);
+            ruling_reason(r, slice_str(named));
+        } else {
+            ruling_reason(r, buf_slice(&one.reason));
+        }
         if (one.error.size > 0)
             buf_printf(&r->error, "%s%s", r->error.size > 0 ? ", " : "", one.error.data);
         ruling_release(&one);

@@ -45,6 +45,16 @@ static const struct field fields_lease[] = {
 static const struct type type_lease = {
     .name = "Lease", .doc = "A time-limited lock with one holder.", .fields = fields_lease};
 
+/* The gate CoordinatedLeaderElection is off. A Lease that has such a field keeps it. */
+static void complete(UNUSED struct json_doc *d, struct json *v, const struct json *old, UNUSED int64_t now_us)
+{
+    static const char *const fields[] = {"strategy", "preferredHolder"};
+    struct json *spec = json_get(v, "spec");
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
+        if (json_get(spec, fields[i]) != NULL && json_get(json_get(old, "spec"), fields[i]) == NULL)
+            (void)json_remove(spec, fields[i]); /* it exists */
+}
+
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
     {.name = "Holder", .type = "string", .doc = "Identity of the holder."},
@@ -71,6 +81,7 @@ const struct kind kind_lease = {
     .type = &type_lease,
     .columns = columns,
     .row = row,
+    .complete = complete,
     .update_needs_version = true,
     .update_creates = true,
     .no_generation = true,

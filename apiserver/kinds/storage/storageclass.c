@@ -190,20 +190,11 @@ static const struct column columns[] = {
     {.name = NULL},
 };
 
-static bool is_default(const struct json *o)
-{
-    static const char *const keys[] = {"storageclass.kubernetes.io/is-default-class",
-                                       "storageclass.beta.kubernetes.io/is-default-class"};
-    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
-        if (slice_is(json_string(json_get(json_at(o, "metadata.annotations"), keys[i])), "true"))
-            return true;
-    return false;
-}
-
+/* As in Kubernetes, only a list marks the default, because a single class may be superseded. */
 static void row(const struct json *o, const struct column_now *now, struct cells *out)
 {
     const struct slice name = json_string_at(o, "metadata.name");
-    const bool marked = now->default_class.size > 0 ? slice_equal(name, now->default_class) : is_default(o);
+    const bool marked = now->default_class.size > 0 && slice_equal(name, now->default_class);
     cells_printf(out, "%.*s%s", SLICE_ARGS(name), marked ? " (default)" : "");
     cells_add(out, json_string_at(o, "provisioner"));
     cells_or(out, json_string_at(o, "reclaimPolicy"), "Delete");

@@ -986,7 +986,7 @@ static const struct {
     {&kind_storageclass,
      "{'metadata':{'name':'x','annotations':{'storageclass.kubernetes.io/is-default-class':'true'}},'p"
      "rovisioner':'p','reclaimPolicy':'Retain','allowVolumeExpansion':true}",
-     "['x (default)','p','Retain','Immediate',true,'<unknown>']"},
+     "['x','p','Retain','Immediate',true,'<unknown>']"},
     {&kind_csidriver,
      "{'metadata':{'name':'x','creationTimestamp':'2026-01-02T03:04:00Z'},'spec':{'attachRequired':fal"
      "se,'volumeLifecycleModes':['Persistent','Ephemeral'],'tokenRequests':[{'audience':'a'},{'audienc"

@@ -162,10 +162,10 @@ static void test_reads_end_with_the_pod(void **state)
     assert_int_equal(ask_as(f, "n2", false, "GET " NS "/secrets/other", "", NULL), 200);
     assert_int_equal(ask(f, "DELETE " NS "/pods/b?gracePeriodSeconds=0", "", NULL, NULL), 200);
     assert_int_equal(ask_as(f, "n2", false, "GET " NS "/secrets/other", "", &answer), 403);
-    assert_non_null(strstr(answer.data,
-                           "secrets \\\"other\\\" is forbidden: User \\\"system:node:n2\\\" cannot get resource "
-                           "\\\"secrets\\\" in API group \\\"\\\" in the namespace \\\"default\\\": no relationship "
-                           "found between node 'n2' and this object"));
+    assert_non_null(strstr(
+        answer.data, "secrets \\\"other\\\" is forbidden: User \\\"system:node:n2\\\" cannot get resource "
+                     "\\\"secrets\\\" in API group \\\"\\\" in the namespace \\\"default\\\": node: no relationship "
+                     "found between node 'n2' and this object"));
     buf_release(&answer);
 }
 
