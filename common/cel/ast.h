@@ -82,7 +82,7 @@ struct complaints {
 };
 
 /* Errors beyond the limit are dropped. */
-void complain(struct complaints *c, uint32_t position, const char *format, ...) PRINTF_ARGS(3, 4);
+void cel_complain(struct complaints *c, uint32_t position, const char *format, ...) PRINTF_ARGS(3, 4);
 /* Prints the errors by position, each with its line of `text` and a caret, as cel-go does. */
 void complaints_print(struct complaints *c, struct slice text, struct buf *out);
 

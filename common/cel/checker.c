@@ -45,7 +45,7 @@ static struct slice type_text(struct checker *c, const struct cel_type *t)
 static const struct cel_type *wrong(struct checker *c, struct node *n, const char *format, struct slice what)
 {
     if (!c->options->unchecked) {
-        complain(c->complaints, n->position, format, SLICE_ARGS(what)); /* NOLINT: formats of this file */
+        cel_complain(c->complaints, n->position, format, SLICE_ARGS(what)); /* NOLINT: formats of this file */
         return cel_type_plain(CEL_ERROR);
     }
     n->kind = NODE_VALUE;
@@ -57,7 +57,7 @@ static const struct cel_type *mismatch(struct checker *c, struct node *n, const 
                                        const struct cel_type *found)
 {
     struct slice a = type_text(c, expected), b = type_text(c, found);
-    complain(c->complaints, n->position, "expected type '%.*s' but found '%.*s'", SLICE_ARGS(a), SLICE_ARGS(b));
+    cel_complain(c->complaints, n->position, "expected type '%.*s' but found '%.*s'", SLICE_ARGS(a), SLICE_ARGS(b));
     return cel_type_plain(CEL_ERROR);
 }
 
@@ -458,8 +458,8 @@ static const struct cel_type *check_message(struct checker *c, struct node *n)
         if (field == NULL || assign(c, field->type, found))
             continue;
         const struct slice a = type_text(c, field->type), b = type_text(c, found);
-        complain(c->complaints, key->position, "expected type of field '%s' is '%.*s' but provided type is '%.*s'",
-                 field->name, SLICE_ARGS(a), SLICE_ARGS(b));
+        cel_complain(c->complaints, key->position, "expected type of field '%s' is '%.*s' but provided type is '%.*s'",
+                     field->name, SLICE_ARGS(a), SLICE_ARGS(b));
     }
     return t;
 }
@@ -642,7 +642,7 @@ void cel_check(struct arena *arena, struct node *root, const struct cel_options 
         .constants = {.arena = arena, .cost_max = UINT64_MAX, .bytes_max = SIZE_MAX, .work_max = SIZE_MAX}};
     const struct cel_type *t = check(&c, root);
     if (unify_exhausted(&c.types))
-        complain(complaints, root->position, "the expression is too complex to be checked");
+        cel_complain(complaints, root->position, "the expression is too complex to be checked");
     ret->type = options->unchecked ? dyn() : unify_resolve(&c.types, t, true);
     if (options->estimated && complaints->count == 0)
         settle(&c, root);

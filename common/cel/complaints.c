@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-void complain(struct complaints *c, uint32_t position, const char *format, ...)
+void cel_complain(struct complaints *c, uint32_t position, const char *format, ...)
 {
     char text[ERR_MESSAGE_MAX];
     va_list arguments;

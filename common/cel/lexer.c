@@ -42,7 +42,7 @@ static struct token token_of(const struct lexer *l, enum token_kind kind, size_t
 
 static struct token bad(struct lexer *l, uint32_t position, const char *what)
 {
-    complain(l->complaints, position, "%s", what);
+    cel_complain(l->complaints, position, "%s", what);
     return (struct token){.kind = TOKEN_BAD, .position = position};
 }
 
@@ -152,8 +152,8 @@ static struct token string(struct lexer *l, size_t begin, uint32_t position, boo
             l->at = begin;
             l->position = position;
             skip(l, l->text.size);
-            complain(l->complaints, position, "Syntax error: token recognition error at: '%.*s'",
-                     (int)MIN(l->text.size - begin, (size_t)100), l->text.data + begin);
+            cel_complain(l->complaints, position, "Syntax error: token recognition error at: '%.*s'",
+                         (int)MIN(l->text.size - begin, (size_t)100), l->text.data + begin);
             return (struct token){.kind = TOKEN_BAD, .position = position};
         }
         if (c == quote && (!triple || (look(l, 1) == quote && look(l, 2) == quote)))
@@ -243,7 +243,7 @@ struct token lexer_next(struct lexer *l)
     do
         skip(l, 1);
     while (utf8_continues((char)look(l, 0)));
-    complain(l->complaints, position, "Syntax error: token recognition error at: '%.*s'", (int)(l->at - begin),
-             l->text.data + begin);
+    cel_complain(l->complaints, position, "Syntax error: token recognition error at: '%.*s'", (int)(l->at - begin),
+                 l->text.data + begin);
     return (struct token){.kind = TOKEN_BAD, .position = position};
 }

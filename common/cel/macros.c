@@ -31,7 +31,7 @@ static const struct {
 static bool variable(struct parser *p, const struct node *n, struct slice *ret)
 {
     if (n->kind != NODE_NAME || n->absolute) {
-        complain(p->complaints, n->position, "argument must be a simple name");
+        cel_complain(p->complaints, n->position, "argument must be a simple name");
         return false;
     }
     *ret = n->name;
@@ -42,7 +42,7 @@ static struct node *has(struct parser *p, const struct node *call)
 {
     const struct node *field = call->children[0];
     if (field->kind != NODE_SELECT || field->optional) {
-        complain(p->complaints, field->position, "invalid argument to has() macro");
+        cel_complain(p->complaints, field->position, "invalid argument to has() macro");
         return NULL;
     }
     struct node *n = node_new(p, NODE_HAS, call->position, 1);
@@ -61,8 +61,8 @@ static struct node *loop(struct parser *p, const struct node *call, size_t row)
         if (!variable(p, call->children[1 + i], &n->variables[i]))
             return NULL;
     if (variables == 2 && slice_equal(n->variables[0], n->variables[1])) {
-        complain(p->complaints, call->children[2]->position, "duplicate variable name: %.*s",
-                 SLICE_ARGS(n->variables[1]));
+        cel_complain(p->complaints, call->children[2]->position, "duplicate variable name: %.*s",
+                     SLICE_ARGS(n->variables[1]));
         return NULL;
     }
     n->children[2] = call->children[call->count - 1];
@@ -89,7 +89,7 @@ static struct node *bind(struct parser *p, const struct node *call)
     struct node *n = node_new(p, NODE_BIND, call->position, 2);
     const struct node *name = call->children[1];
     if (name->kind != NODE_NAME || name->absolute) {
-        complain(p->complaints, name->position, "cel.bind() variable names must be simple identifiers");
+        cel_complain(p->complaints, name->position, "cel.bind() variable names must be simple identifiers");
         return NULL;
     }
     n->variables[0] = name->name;

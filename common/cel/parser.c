@@ -26,7 +26,7 @@ struct node *node_done(struct parser *p, struct node *n)
             n->height = MAX(n->height, n->children[i]->height + 1);
     if (n->height <= CEL_HEIGHT_MAX)
         return n;
-    complain(p->complaints, n->position, "expression recursion limit exceeded: %d", CEL_HEIGHT_MAX);
+    cel_complain(p->complaints, n->position, "expression recursion limit exceeded: %d", CEL_HEIGHT_MAX);
     return NULL;
 }
 
@@ -50,10 +50,10 @@ static bool take(struct parser *p, const char *sign)
 static struct node *unexpected_token(struct parser *p, const char *expected, bool extra)
 {
     if (p->token.kind != TOKEN_BAD && p->complaints->count == 0)
-        complain(p->complaints, p->token.position, "Syntax error: %s input '%.*s' expecting %s",
-                 extra ? "extraneous" : "mismatched",
-                 (int)(p->token.kind == TOKEN_END ? 5 : MIN(p->token.text.size, (size_t)100)),
-                 p->token.kind == TOKEN_END ? "<EOF>" : p->token.text.data, expected);
+        cel_complain(p->complaints, p->token.position, "Syntax error: %s input '%.*s' expecting %s",
+                     extra ? "extraneous" : "mismatched",
+                     (int)(p->token.kind == TOKEN_END ? 5 : MIN(p->token.text.size, (size_t)100)),
+                     p->token.kind == TOKEN_END ? "<EOF>" : p->token.text.data, expected);
     return NULL;
 }
 
@@ -191,7 +191,7 @@ static struct node *name(struct parser *p, bool absolute)
     if (!absolute && slice_is(t.text, "null"))
         return literal(p, t.position, cel_null());
     if (is_reserved(t.text)) {
-        complain(p->complaints, t.position, "Syntax error: reserved identifier: %.*s", SLICE_ARGS(t.text));
+        cel_complain(p->complaints, t.position, "Syntax error: reserved identifier: %.*s", SLICE_ARGS(t.text));
         return NULL;
     }
     next(p);
@@ -211,7 +211,7 @@ static struct node *whole_number(struct parser *p, uint32_t position, bool negat
     errno = 0;
     uint64_t v = strtoull(digits, NULL, hex ? 16 : 10);
     if (errno == ERANGE || v > (uint64_t)INT64_MAX + negative) {
-        complain(p->complaints, position, "invalid int literal");
+        cel_complain(p->complaints, position, "invalid int literal");
         return NULL;
     }
     return literal(p, position, cel_int(negative ? (int64_t)-v : (int64_t)v));
@@ -411,7 +411,7 @@ static struct node *ternary(struct parser *p)
 static struct node *expression(struct parser *p)
 {
     if (p->depth == CEL_HEIGHT_MAX) {
-        complain(p->complaints, p->token.position, "expression recursion limit exceeded: %d", CEL_HEIGHT_MAX);
+        cel_complain(p->complaints, p->token.position, "expression recursion limit exceeded: %d", CEL_HEIGHT_MAX);
         return NULL;
     }
     p->depth++;
@@ -428,10 +428,10 @@ struct node *cel_parse(struct arena *arena, struct slice text, bool bindings, st
                        .bindings = bindings};
     size_t length = cel_text_length(text);
     if (length > CEL_TEXT_MAX || !json_utf8(text)) {
-        complain(complaints, 0,
-                 length > CEL_TEXT_MAX ? "expression code point size exceeds limit: size: %zu, limit %d"
-                                       : "the expression is not UTF-8 (%zu characters, at most %d)",
-                 length, CEL_TEXT_MAX);
+        cel_complain(complaints, 0,
+                     length > CEL_TEXT_MAX ? "expression code point size exceeds limit: size: %zu, limit %d"
+                                           : "the expression is not UTF-8 (%zu characters, at most %d)",
+                     length, CEL_TEXT_MAX);
         return NULL;
     }
     next(&p);
