@@ -295,7 +295,7 @@ $(B)/bin/nodeagent: $(B)/nodeagent/main.o $(B)/libnodeagent.a $(B)/libapiserver.
 $(B)/bin/netproxy: $(B)/netproxy/main.o $(B)/libnetproxy.a $(B)/libcommon.a
 $(B)/bin/ingress: $(B)/netproxy/ingress/main.o $(B)/libingress.a $(B)/libcommon.a
 $(B)/bin/rsctl: $(call objects,$(wildcard tools/rsctl/*.c)) $(B)/libapiserver.a $(B)/libraftstore.a $(B)/libcommon.a
-$(B)/bin/keelson: $(call objects,$(call find,tools/keelson,*.c)) $(B)/libingress.a $(B)/libraftstore.a $(B)/libcommon.a
+$(B)/bin/keelson: $(call objects,$(call find,tools/keelson,*.c)) $(JEPSEN_LIB) $(B)/libingress.a $(B)/libraftstore.a $(B)/libcommon.a
 $(B)/bin/bench: $(call objects,$(wildcard tools/bench/*.c)) $(B)/libraftstore.a $(B)/libcommon.a
 # Requests come and go between objects that stay, which costs libc's allocator a seventh of a write. Sanitizers bring their own.
 $(B)/bin/apiserver: private LDLIBS += $(if $(filter release optimized,$(CONFIG)),-ljemalloc)

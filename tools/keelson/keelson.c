@@ -96,7 +96,8 @@ const struct keelson_verb keelson_verbs[] = {
      "keelson recover"},
     {.about = "Test its failures"},
     {"chaos", keelson_chaos, "inject a fault, or run a checked load under faults", KEELSON_CHAOS_USAGE,
-     "break the cluster on purpose: inject one fault for a while, or run a checked load under faults and write a "
+     "break the cluster on purpose: inject one fault for a while, or run a checked load or your own scenario under "
+     "faults and write a "
      "report; on installed hosts, run it on a master that reaches the others by ssh",
      "keelson chaos partition --isolate leader --for 30s"},
     {"stop", keelson_stop, "stop a member's processes", "stop MEMBER [--dir DIR]",

@@ -14,6 +14,7 @@
 #include "tools/keelson/health/injected.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/remote/remote.h"
+#include "tools/keelson/scenario/campaign.h"
 
 #define STATE "%s/pids/chaos"
 #define EXIT_RUN_REFUSED 3 /* from a run, 1 means that the cluster lost data, and 2 that it could not decide */
@@ -42,6 +43,7 @@ struct chaos {
     unsigned for_ms, time_ms, delay_ms;
     int64_t rate, seed;
     bool yes, allow_damage;
+    struct campaign_options scenario;
     struct arena arena;
 };
 
@@ -73,6 +75,8 @@ static const struct {
     {"--seed", RUN},
     {"--out", RUN},
     {"--allow-damage", RUN},
+    {"--runs", 0},
+    {"--jobs", 0},
     {"--inventory", ONE_FAULT | RUN | HEAL},
 };
 
@@ -187,19 +191,25 @@ static size_t run_arguments(struct chaos *x, const char *inventory, const char *
 }
 
 /* The scripts are next to installed programs, and three levels above those of a build. */
+static char *script_path(const char *programs, const char *name)
+{
+    SCOPED_TEXT char *installed = mem_printf("%s/%s", programs, name),
+                     *built = mem_printf("%s/../../../%s", programs, name);
+    return mem_strdup(access(installed, X_OK) != 0 && access(built, X_OK) == 0 ? built : installed);
+}
+
 static int become(const char **argv, struct err *reterr)
 {
     struct cluster own = {0}; /* the cluster may run another release than this command */
-    int rv = programs_find(&own, reterr);
+    const int rv = programs_find(&own, reterr);
     if (rv != 0)
         return rv;
-    SCOPED_TEXT char *installed = mem_printf("%s/%s", own.programs, argv[0]),
-                     *built = mem_printf("%s/../../../%s", own.programs, argv[0]);
-    argv[0] = access(installed, X_OK) != 0 && access(built, X_OK) == 0 ? built : installed;
+
+    SCOPED_TEXT char *path = script_path(own.programs, argv[0]);
+    argv[0] = path;
     if (setenv("KEELSON_BIN", own.programs, 1) == 0)
-        (void)execv(argv[0], (char *const *)argv);
-    rv = err_set_errno(reterr, errno, "start %s", argv[0]);
-    return rv;
+        (void)execv(path, (char *const *)argv);
+    return err_set_errno(reterr, errno, "start %s", path);
 }
 
 /* Returns only if that fails. */
@@ -259,6 +269,49 @@ static int refusal_code(const struct chaos *x, struct keelson_args a, int usual)
     return x->name != NULL && strcmp(x->name, "run") == 0 ? EXIT_RUN_REFUSED : usual;
 }
 
+static int open_for_scenario(void *arg, struct cluster *ret, const char **ret_inventory, struct err *reterr)
+{
+    struct chaos *x = arg;
+    int rv = cluster_check_choice(x->directory, reterr);
+    if (rv == 0)
+        rv = cluster_load(x->directory, ret, reterr);
+    if (rv == 0)
+        rv = remote_check(ret, &x->access, reterr);
+    if (rv == 0)
+        rv = lock(x, ret, reterr);
+    if (rv != 0)
+        return rv;
+
+    *ret_inventory = arena_printf(&x->arena, STATE "/inventory", ret->directory);
+    return inventory_save(x, ret, *ret_inventory, reterr);
+}
+
+/* Most scenarios start their own clusters, so none is loaded here. */
+static int run_scenario(struct chaos *x, struct keelson_args a, const struct flag *flags)
+{
+    struct campaign_options *o = &x->scenario;
+    struct cluster own = {0};
+    struct err err;
+    if (campaign_take_arguments(a, flags, o, &err) != 0 || programs_find(&own, &err) != 0) {
+        (void)complain(&err);
+        return CAMPAIGN_REFUSED;
+    }
+
+    SCOPED_TEXT char *scripts = script_path(own.programs, "jepsen/nemesis");
+    o->programs = own.programs;
+    o->scripts = scripts;
+    o->out = x->out;
+    o->seed = x->seed;
+    o->yes = x->yes;
+    o->allows_damage = x->allow_damage;
+    o->open_cluster = open_for_scenario;
+    o->arg = x;
+
+    const int code = campaign_run(o);
+    arena_clear(&x->arena);
+    return code;
+}
+
 int keelson_chaos(struct keelson_args a)
 {
     struct chaos x = {.directory = cluster_directory(),
@@ -274,6 +327,7 @@ int keelson_chaos(struct keelson_args a)
                       .for_ms = FLAG_MS_NONE,
                       .time_ms = 5 * 60 * 1000,
                       .rate = FLAG_INT_NONE,
+                      .scenario = {.runs = FLAG_INT_NONE, .jobs = FLAG_INT_NONE},
                       .seed = 1};
     const struct flag flags[] = {
         {"isolate", FLAG_TEXT, &x.isolate,
@@ -305,6 +359,11 @@ int keelson_chaos(struct keelson_args a)
         {"workload", FLAG_TEXT, &x.workload, "run: api, statefulset, register, append, set, lease, lock or election", 0,
          NULL},
         {"rate", FLAG_INT, &x.rate, "run: operations per second; by default 100, and 10 with statefulset", 0, NULL},
+        {"scenario", FLAG_TEXT, &x.scenario.file, "run: file with your own program, workload, checks and faults", 0,
+         NULL},
+        {"runs", FLAG_INT, &x.scenario.runs, "scenario, replay: number of runs, with consecutive seeds; by default 1",
+         0, NULL},
+        {"jobs", FLAG_INT, &x.scenario.jobs, "scenario, replay: runs at a time; by default six for each core", 0, NULL},
         {"seed", FLAG_INT, &x.seed, "run: seed of the order of faults", 0, NULL},
         {"out", FLAG_TEXT, &x.out, "run: directory for the report and the history", 0, NULL},
         {"allow-damage", FLAG_BOOL, &x.allow_damage, "run: permit the fault damage, which corrupts a follower's files",
@@ -314,6 +373,9 @@ int keelson_chaos(struct keelson_args a)
         {"inventory", FLAG_TEXT, &x.inventory, "file to use instead of the output of keelson chaos inventory", 0, NULL},
         {"dir", FLAG_TEXT, &x.directory, "directory of the cluster", 0, NULL},
         {0}};
+    if (campaign_is_asked(a))
+        return run_scenario(&x, a, flags);
+
     struct cluster c = {0};
     struct err err;
     int rv = cluster_open(a, flags, KEELSON_CHAOS_USAGE, &x.directory, &c, &x.name);
@@ -324,7 +386,7 @@ int keelson_chaos(struct keelson_args a)
             x.action = actions[i].action;
     rv = x.action == 0 ? err_set(&err, ERR_BAD_REQUEST,
                                  "unknown action %s: use partition, ring, kill, pause, restart, slow-disk, hung-disk, "
-                                 "run, status, heal or inventory",
+                                 "run, replay, status, heal or inventory",
                                  x.name)
                        : check_flags(&x, a, &c, &err);
     if (rv != 0)

@@ -60,7 +60,7 @@ int keelson_undo(struct keelson_args a);
     "chaos partition [--isolate leader] [--for 30s] | ring | kill|pause|restart [--process store | --pod "             \
     "NAMESPACE/NAME] | "                                                                                               \
     "slow-disk|hung-disk [--member leader] | run "                                                                     \
-    "[--faults partition,kill] [--time 5m] | status | heal | inventory"
+    "[--faults partition,kill] [--time 5m] | run --scenario FILE | replay REPORT | status | heal | inventory"
 int keelson_chaos(struct keelson_args a);
 int keelson_start(struct keelson_args a);
 int keelson_stop(struct keelson_args a);
