@@ -29,6 +29,18 @@ echo 'ingress: {nginx: true}' >"$work/config.yaml"
 succeeds 1 init --host h1 --config "$work/config.yaml"
 take_lines "$out"
 use 1
+
+step "a tenant's ConfigMap keeps a deleted class nginx away, and stops nothing else"
+kubectl delete ingressclass nginx >/dev/null &&
+    kubectl create configmap own --from-literal server-snippet=x >/dev/null || fail "the tenant's ConfigMap"
+succeeds 1 config apply "$work/config.yaml"
+expect "the change" "warning: the class nginx is not served.*server-snippet in the ConfigMap default/own" "$out"
+refuse_output "the classes" nginx kubectl get ingressclasses
+kubectl delete configmap own >/dev/null || fail "delete the ConfigMap"
+succeeds 1 config apply "$work/config.yaml"
+kubectl get ingressclass nginx >/dev/null || fail "the class has not returned"
+
+step "a policy refuses writes"
 policy 'roles, rolebindings, clusterroles, clusterrolebindings, services, configmaps, ingressclasses' |
     kubectl apply -f - >/dev/null || fail "the policy"
 until_output 30 "the policy applies" "nothing new" kubectl create rolebinding b --role r --user u --dry-run=server

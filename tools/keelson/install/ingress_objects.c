@@ -56,7 +56,7 @@ static void warn_of_guards(struct api *a)
     }
 }
 
-/* An existing class keeps its controller, which cannot be changed. */
+/* An existing class keeps its controller, which cannot be changed. Returns a status for api_result. */
 static int set_nginx_class(struct api *a, bool is_served, const char *query, struct err *reterr)
 {
     SCOPED_DOC struct json_doc *d = json_doc_new();
@@ -76,10 +76,25 @@ static int set_nginx_class(struct api *a, bool is_served, const char *query, str
         json_set_str(d, json_ensure_object(d, class, "spec"), "controller", NGINX_CONTROLLER);
         status = api_request(a, "POST", all, class, d, &response, reterr);
     }
-    return status == 404 || status == 409 ? 0 : api_result(status, reterr);
+    return status == 404 || status == 409 ? 200 : status;
 }
 
-int nginx_try_class(struct api *a, struct err *reterr) { return set_nginx_class(a, true, "?dryRun=All", reterr); }
+int nginx_try_class(struct api *a, struct err *reterr)
+{
+    return api_result(set_nginx_class(a, true, "?dryRun=All", reterr), reterr);
+}
+
+/* Any tenant's ConfigMap can keep a deleted class from returning, and must not stop upgrades and other settings. */
+static int publish_nginx_class(struct api *a, bool is_served, bool was_served, struct err *reterr)
+{
+    const int status = set_nginx_class(a, is_served, "", reterr);
+    if (status != 403 || !is_served || !was_served)
+        return api_result(status, reterr);
+
+    (void)fprintf(stderr, "keelson: warning: the class nginx is not served: %s\nAfter that, apply the settings again\n",
+                  reterr->message);
+    return 0;
+}
 
 /* Ours must not mix with the project's own CRDs, whose next release could not replace them. */
 static int add_definitions(struct api *a, struct json_doc *d, struct err *reterr)
@@ -109,7 +124,7 @@ int ingress_objects_publish(struct api *a, const struct cluster *c, bool served_
     SCOPED_DOC struct json_doc *d = json_doc_new();
     int rv = c->gateway_api ? add_definitions(a, d, reterr) : 0;
     if (rv == 0 && (c->ingress_nginx || served_nginx))
-        rv = set_nginx_class(a, c->ingress_nginx, "", reterr);
+        rv = publish_nginx_class(a, c->ingress_nginx, served_nginx, reterr);
     if (rv == 0)
         warn_of_guards(a);
     return rv;
