@@ -35,6 +35,14 @@ static void check_class(const struct admission *a, struct buf *out)
         (nginx_is_served(a->old) && slice_equal(nginx_named_map(a->old), nginx_named_map(a->object))))
         return;
 
+    struct slice name = nginx_named_map(a->object);
+    if (name.size > 0) { /* the tenants' ConfigMaps may be many, large or unreadable */
+        const struct slice namespace = slice_cut(&name, '/');
+        if (name.size > 0)
+            nginx_print_guards(a->v->view->get(a->v->view, &kind_configmap, namespace, name), a->object, out);
+        return;
+    }
+
     const struct json *const *maps;
     const size_t count = list_all(a, &kind_configmap, &maps);
     for (size_t i = 0; out->size == 0 && i < count; i++)

@@ -367,10 +367,43 @@ static void each_phase_refuses_by_itself(UNUSED void **state)
     }
 }
 
+static const struct json *find_guard(const struct admission_view *view, UNUSED const struct kind *k,
+                                     struct slice namespace, struct slice name)
+{
+    SCOPED_TEXT char *map = quoted("{'metadata':{'namespace':'edge','name':'guard'},'data':{'block-cidrs':'::/0'}}");
+    return slice_is(namespace, "edge") && slice_is(name, "guard") ? parse(view->impl, map) : NULL;
+}
+
+/* The view cannot list. */
+static void a_class_reads_only_the_config_map_that_it_names(UNUSED void **state)
+{
+    static const struct {
+        const char *named;
+        int code;
+    } rows[] = {{"none", 0}, {"edge/missing", 0}, {"edge/guard", ERR_FORBIDDEN}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        SCOPED_DOC struct json_doc *d = json_doc_new();
+        const struct admission_view view = {.get = find_guard, .impl = d};
+        const struct verb_facts facts = {.kind = &kind_ingressclass, .view = &view};
+        struct failure failure = {};
+        SCOPED_TEXT char *text = mem_printf("{'metadata':{'name':'nginx','annotations':{'keelson.io/serve':'true',"
+                                            "'keelson.io/nginx-configmap':'%s'}},"
+                                            "'spec':{'controller':'k8s.io/ingress-nginx'}}",
+                                            rows[i].named);
+        SCOPED_TEXT char *class = quoted(text);
+
+        assert_int_equal(admission_validate(&(struct admission){&facts, d, parse(d, class), NULL}, &failure),
+                         rows[i].code);
+        failure_release(&failure);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_phase_refuses_by_itself),
+        cmocka_unit_test(a_class_reads_only_the_config_map_that_it_names),
         cmocka_unit_test_setup_teardown(host_ports, setup, teardown),
         cmocka_unit_test_setup_teardown(limit_ranges, setup, teardown),
         cmocka_unit_test_setup_teardown(priorities, setup, teardown),
