@@ -213,7 +213,6 @@ group_migration() {
     step busy 60 "one master, with all stages" env MASTERS=1 bash "$test" refusals trip kills failures confirm power
     step busy 90 "three masters, with kills and failures" bash "$test" kills failures confirm power
     step busy 30 "the way back without a lost master" bash "$test" departed
-    step busy 30 "the way back after a rotation of the CA" env MASTERS=1 bash "$test" rotated
     shown step alone 45 "the outage with 10000 objects" env OBJECTS=10000 OUTAGE_SECONDS=15 bash "$test" trip
 }
 

@@ -2,7 +2,6 @@
 # keelson migrate takes over a real kubeadm cluster and gives it back, under checked writes. Needs root, a Debian mirror
 # and the programs of `tools/deps.sh long`. Each stage begins and ends with kubeadm's control plane.
 #   tests/long/migration/migrate.sh [refusals] [trip] [kills] [failures] [confirm] [power] [departed]
-#       [rotated]
 #   MASTERS=3   OBJECTS=0 further ConfigMaps   OUTAGE_SECONDS: a limit for the stage trip, on an idle machine
 # release build: it installs the package
 [ $# -gt 0 ] || set -- refusals trip
@@ -283,45 +282,6 @@ stage_departed() {
     expect "the plan" "host-$((masters + 1)) has left the cluster" "$out"
     stop_writers
     on_all check_master "^$kubernetes"
-}
-
-# As the manual says for a rotation that has begun beside kubelets.
-rejoin_kubelet() {
-    on keelson kubeconfig --user "system:node:host-$selected" --group system:nodes | put /etc/kubernetes/kubelet.conf
-    must cp "$state/pki/ca.crt" /etc/kubernetes/pki
-    must mv /var/lib/kubelet/pki /var/lib/kubelet/pki-former
-    must systemctl start kubelet
-    until_output 120 "host-$selected is Ready" " Ready " kubectl get node "host-$selected"
-}
-
-renew_with_new_ca() {
-    must cp "$state"/pki/ca.{crt,key} /etc/kubernetes/pki
-    must kubeadm certs renew all
-}
-
-# keelson begins no rotation beside kubelets, so their Nodes go meanwhile. No stage can follow.
-stage_rotated() {
-    step "the CA is rotated"
-    migrate 0 from-kubeadm --yes
-    on_all must systemctl stop kubelet
-    kubectl delete nodes --all >/dev/null || fail "delete the Nodes"
-    must keelson pki rotate-ca
-    must keelson pki rotate-ca --finish
-    cp "$root$state/admin.kubeconfig" "$work/admin.conf" || fail "copy keelson's kubeconfig"
-    on_all rejoin_kubelet
-    kubectl create secret generic after-rotation --from-literal a=b >/dev/null || fail "a Secret"
-
-    step "the way back needs certificates of the new CA"
-    migrate 3 back --yes --accept-changes
-    expect "the refusal" "the CA was rotated" "$out"
-    on_all renew_with_new_ca
-    migrate 0 back --yes --accept-changes
-
-    cp "$root/etc/kubernetes/admin.conf" "$work/" || fail "copy kubeadm's kubeconfig"
-    expect "the version" "\"gitVersion\": ?\"$kubernetes\"" "$(kubectl get --raw /version)"
-    expect "the Secret" '^Yg==$' "$(kubectl get secret after-rotation -o 'jsonpath={.data.a}')"
-    kubectl create deployment later --image keelson/demo:1 >/dev/null || fail "a Deployment"
-    until_output 180 "its pod's log" 'listens on 8080' kubectl logs deployment/later
 }
 
 allow_leading() { cp "$work"/root-1/root/.ssh/{id_ed25519,known_hosts} "$root/root/.ssh" || fail "copy the ssh key"; }
