@@ -15,6 +15,7 @@
 
 #include "common/closing.h"
 #include "common/ip.h"
+#include "common/kube/client/client_tls.h"
 #include "common/kube/client/share.h"
 #include "common/kube/network_parts.h"
 #include "common/kube/policy_gate.h"
@@ -23,6 +24,7 @@
 #include "common/uv/uv_host_probe.h"
 #include "common/uv/uv_route_changes.h"
 #include "netproxy/services/announcer.h"
+#include "netproxy/services/api_failover.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/rule_table.h"
 #include "netproxy/dns/dns.h"
@@ -141,6 +143,8 @@ static void put_rules(struct netproxy *n, struct stack *s, struct slice key, con
         .on_node = &n->node_balancer.served,
     };
     model_rules(&in, &rules);
+    if (slice_is(key, API_FAILOVER_SERVICE))
+        api_failover_filter(n->failover, s->family, &rules);
     rule_table_put(&s->book, key, &rules,
              !is_loaded(n, s)    ? nothing_changed
              : in_iptables(n, s) ? iptables_changed
@@ -233,6 +237,7 @@ static void committed(struct netproxy *n, int status, const struct err *why, boo
         loop_timer_start(&n->env->loop, &n->forget, 0);
         if (!more)
             announcer_sync(n->announcer); /* not before there are rules for what comes */
+        api_failover_applied(n->failover);
         if (!more && !n->others_removed)
             remove_others(n);
         return;
@@ -572,11 +577,18 @@ static void addresses_listed(void *arg)
     netproxy_start_update(n);
 }
 
+static void masters_changed(void *arg)
+{
+    struct netproxy *n = arg;
+    changed_services_mark(&n->watched, SLICE(API_FAILOVER_SERVICE));
+    netproxy_start_update(n);
+}
+
 static void watch_api(struct netproxy *n)
 {
     const bool needs_slices = has_part(n, PART_SERVICE_PROXY) || has_part(n, PART_DNS);
     n->unsynced = 1u + needs_slices + n->is_provisional;
-    n->open += 5u + needs_slices;
+    n->open += 6u + needs_slices;
     warnings_init(&n->warnings, n->env, n->client);
     n->node_balancer = (struct node_balancer){.env = n->env, .changed = update_all, .arg = n};
     node_balancer_init(&n->node_balancer);
@@ -585,11 +597,13 @@ static void watch_api(struct netproxy *n)
     if (n->node_ip != NULL && n->ipvs_scheduler == NULL)
         n->relays = relays_new(&(struct relays_options){
             .env = n->env, .uv = n->uv, .cidr = n->cidr, .node_ip = n->node_ip, .hides_pods = n->masquerades});
+    n->failover = api_failover_new(&(struct api_failover_options){
+        .env = n->env, .tls = kube_client_tls(n->client), .relays = n->relays, .changed = masters_changed, .arg = n});
     n->announcer = announcer_new(
         n->env, n->node_name,
         (struct announcer_link){neighbor_announce, neighbor_device, host_has_address, addresses_listed, n});
     n->iptables = iptables_new(&(struct iptables_options){
-        .balancer_ips = announcer_added(n->announcer, IP_V4),
+        .balancer_ips = announcer_added(n->announcer, IP_V4), .abandoned = api_failover_abandoned(n->failover),
         .env = n->env, .cidr = n->cidr, .hides_pods = n->masquerades, .relays = n->relays, .node_ip = n->node_ip, .scheduler = n->ipvs_scheduler, .committed = iptables_committed, .lost = repairs_reload_services, .arg = n});
     n->health_ports = health_ports_new(&(struct health_ports_options){
         .env = n->env, .uv = n->uv, .node_name = n->node_name, .healthy = is_applied, .arg = n, .ipv6 = n->cidr6 != NULL});
@@ -1101,6 +1115,7 @@ void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg)
         if (n->node != NULL)
             informer_close(n->node, part_closed, n);
         announcer_close(n->announcer, part_closed, n);
+        api_failover_close(n->failover, part_closed, n);
         if (n->enforcer != NULL)
             enforcer_close(n->enforcer, part_closed, n);
         health_ports_close(n->health_ports, part_closed, n);

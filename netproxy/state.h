@@ -60,6 +60,7 @@ struct netproxy {
     bool by_iptables, committing, others_removed;
     char *node_ip, *ipvs_scheduler; /* NULL unless the proxy mode needs them */
     struct relays *relays;          /* NULL: it is not the userspace mode */
+    struct api_failover *failover;  /* NULL until the API is watched */
     struct dns_process *dns;        /* NULL: none, or it waits to be started again */
     unsigned dns_port, dns_served;  /* the port that clients use; the one that it listens on */
     unsigned dns_preferred;         /* the one that it tries first */

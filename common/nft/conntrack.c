@@ -8,9 +8,11 @@
 #include <errno.h>
 #include <libmnl/libmnl.h>
 #include <libnetfilter_conntrack/libnetfilter_conntrack.h>
+#include <libnetfilter_conntrack/libnetfilter_conntrack_tcp.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 
+#define PROTOCOL_TCP 6
 #define PROTOCOL_UDP 17
 #define REQUEST_BYTES 4096 /* nfct_nlmsg_build checks no size; an entry has less than 1 KiB */
 #define ANSWER_BYTES 65536
@@ -102,7 +104,19 @@ static void entry_free(struct nf_conntrack **entry) { nfct_destroy(*entry); }
 
 /* --- netlink --- */
 
-/* `entry` may be NULL. */
+/* The values of CTA_FILTER_ORIG_FLAGS, which the kernel's headers lack. */
+enum { BY_DESTINATION = 1 << 1, BY_PROTOCOL = 1 << 3, BY_DESTINATION_PORT = 1 << 5 };
+
+/* Some kernels invert the comparison of IPv6 addresses, so those are not filtered. */
+static void filter_put(struct nlmsghdr *m, enum ip_family family)
+{
+    struct nlattr *filter = mnl_attr_nest_start(m, CTA_FILTER);
+    mnl_attr_put_u32(m, CTA_FILTER_ORIG_FLAGS, BY_PROTOCOL | BY_DESTINATION_PORT | (family == IP_V4 ? BY_DESTINATION : 0));
+    mnl_attr_put_u32(m, CTA_FILTER_REPLY_FLAGS, 0);
+    mnl_attr_nest_end(m, filter);
+}
+
+/* `entry` may be NULL. In a dump, it selects by its protocol and its destination. */
 static bool request(struct mnl_socket *socket, enum ip_family family, unsigned type, unsigned flags, const struct nf_conntrack *entry)
 {
     _Alignas(struct nlmsghdr) char bytes[REQUEST_BYTES];
@@ -113,6 +127,8 @@ static bool request(struct mnl_socket *socket, enum ip_family family, unsigned t
     general->nfgen_family = family == IP_V6 ? AF_INET6 : AF_INET;
     if (entry != NULL && nfct_nlmsg_build(m, entry) < 0)
         return false;
+    if (entry != NULL && flags == NLM_F_DUMP)
+        filter_put(m, family);
     return mnl_socket_sendto(socket, m, m->nlmsg_len) >= 0;
 }
 
@@ -229,4 +245,74 @@ void conntrack_work_release(struct conntrack_work *w)
 {
     end_reading(w);
     conntrack_release(&w->changes);
+}
+
+/* --- the TCP connections of one address --- */
+
+static void socket_close(struct mnl_socket **socket)
+{
+    if (*socket != NULL)
+        (void)mnl_socket_close(*socket);
+}
+
+static struct nf_conntrack *entry_of(const struct conntrack_tuple *t)
+{
+    const bool is_v6 = ip_family(&t->destination) == IP_V6;
+    struct nf_conntrack *entry = nfct_new();
+    if (entry == NULL)
+        PANIC("out of memory for a connection%s", "");
+
+    nfct_set_attr_u8(entry, ATTR_ORIG_L3PROTO, is_v6 ? AF_INET6 : AF_INET);
+    nfct_set_attr(entry, is_v6 ? ATTR_ORIG_IPV6_SRC : ATTR_ORIG_IPV4_SRC, t->source.bytes);
+    nfct_set_attr(entry, is_v6 ? ATTR_ORIG_IPV6_DST : ATTR_ORIG_IPV4_DST, t->destination.bytes);
+    nfct_set_attr_u8(entry, ATTR_ORIG_L4PROTO, t->protocol);
+    nfct_set_attr_u16(entry, ATTR_ORIG_PORT_SRC, htons(t->source_port));
+    nfct_set_attr_u16(entry, ATTR_ORIG_PORT_DST, htons(t->destination_port));
+    return entry;
+}
+
+struct listing {
+    struct conntrack_tuple wanted;
+    struct conntrack_connections *out;
+};
+
+static int list_if_wanted(const struct nlmsghdr *m, void *arg)
+{
+    const struct listing *l = arg;
+    SCOPED(entry_free) struct nf_conntrack *entry = nfct_new();
+    if (entry == NULL)
+        PANIC("out of memory for a connection%s", "");
+    if (nfct_nlmsg_parse(m, entry) < 0)
+        return MNL_CB_OK;
+
+    const uint8_t state = nfct_get_attr_u8(entry, ATTR_TCP_STATE);
+    const struct conntrack_connection c = {original_of(entry), reply_of(entry), state == TCP_CONNTRACK_ESTABLISHED};
+    if (state <= TCP_CONNTRACK_ESTABLISHED && c.original.protocol == PROTOCOL_TCP &&
+        c.original.destination_port == l->wanted.destination_port && ip_order(&c.original.destination, &l->wanted.destination) == 0) {
+        ARRAY_GROW(l->out->list, l->out->count, l->out->capacity, 16);
+        l->out->list[l->out->count++] = c;
+    }
+    return MNL_CB_OK;
+}
+
+int conntrack_list(const struct ip *address, uint16_t port, struct conntrack_connections *out, struct err *reterr)
+{
+    struct listing l = {{.destination = *address, .destination_port = port, .protocol = PROTOCOL_TCP}, out};
+    SCOPED(entry_free) struct nf_conntrack *entry = entry_of(&l.wanted);
+    SCOPED(socket_close) struct mnl_socket *socket = NULL;
+    int rv = open_socket(&socket) && request(socket, ip_family(address), IPCTNL_MSG_CT_GET, NLM_F_DUMP, entry) ? 1 : -errno;
+
+    out->count = 0;
+    while (rv > 0)
+        rv = answer(socket, list_if_wanted, &l);
+    return rv == 0 ? 0 : err_set_errno(reterr, -rv, "list the tracked connections");
+}
+
+int conntrack_delete(const struct conntrack_tuple *original, struct err *reterr)
+{
+    SCOPED(entry_free) struct nf_conntrack *entry = entry_of(original);
+    SCOPED(socket_close) struct mnl_socket *socket = NULL;
+    const bool is_sent = open_socket(&socket) && request(socket, ip_family(&original->destination), IPCTNL_MSG_CT_DELETE, NLM_F_ACK, entry);
+    const int rv = is_sent ? answer(socket, NULL, NULL) : -errno;
+    return rv >= 0 || rv == -ENOENT ? 0 : err_set_errno(reterr, -rv, "delete a tracked connection");
 }

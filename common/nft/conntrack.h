@@ -5,6 +5,7 @@
 #define COMMON_NFT_CONNTRACK_H
 
 #include "common/base.h"
+#include "common/err.h"
 #include "common/ip.h"
 #include "common/map.h"
 
@@ -60,5 +61,19 @@ int conntrack_work_step(struct conntrack_work *w, size_t *ret_forgotten);
  * `is_gone` returns true. The call after the last one begins a new pass. */
 int conntrack_work_sweep(struct conntrack_work *w, bool (*is_gone)(void *arg, const struct ip *address), void *arg);
 void conntrack_work_release(struct conntrack_work *w);
+
+struct conntrack_connection {
+    struct conntrack_tuple original, reply;
+    bool is_established; /* otherwise its handshake has not ended */
+};
+
+struct conntrack_connections {
+    struct conntrack_connection *list; /* freed with mem_free */
+    size_t count, capacity;
+};
+
+/* Replaces the content of `out` with the open TCP connections to this address and port. The kernel selects them. */
+int conntrack_list(const struct ip *address, uint16_t port, struct conntrack_connections *out, struct err *reterr);
+int conntrack_delete(const struct conntrack_tuple *original, struct err *reterr); /* an absent entry is no error */
 
 #endif

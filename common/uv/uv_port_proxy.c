@@ -87,7 +87,7 @@ struct pair {
     struct uv_port_proxy *owner;
     struct list member;
     struct end ends[SIDES];
-    struct port_proxy_address client;
+    struct port_proxy_address client, server;
     struct timer limit; /* the connect timeout */
     unsigned failed, open;
     bool connected, closing;
@@ -221,14 +221,13 @@ static void too_late(struct timer *t) { try_another(container_of(t, struct pair,
 
 static void pair_connect(struct pair *p)
 {
-    struct port_proxy_address to;
     struct uv_port_proxy *c = p->owner;
     do {
-        if (!c->options.choose(c->options.arg, p->client, p->failed, &to)) {
+        if (!c->options.choose(c->options.arg, p->client, p->failed, &p->server)) {
             pair_close(p, true);
             return;
         }
-    } while (!end_open(p, SERVER, open_towards(false, to)) && ++p->failed > 0);
+    } while (!end_open(p, SERVER, open_towards(false, p->server)) && ++p->failed > 0);
     loop_timer_start(&c->env->loop, &p->limit, PORT_PROXY_CONNECT_MS);
     await(p);
 }
@@ -482,6 +481,21 @@ void uv_port_proxy_forget(struct uv_port_proxy *c, struct port_proxy_address gon
         if (f->server.address == gone.address && f->server.port == gone.port)
             flow_close(f);
     }
+}
+
+size_t uv_port_proxy_connections(struct uv_port_proxy *c, struct port_proxy_address backend, bool resets)
+{
+    size_t count = 0;
+    LIST_FOR_EACH(node, &c->pairs)
+    {
+        struct pair *p = container_of(node, struct pair, member);
+        if (p->server.address != backend.address || p->server.port != backend.port)
+            continue;
+        count++;
+        if (resets)
+            pair_close(p, true);
+    }
+    return count;
 }
 
 static void port_closed(uv_handle_t *handle) { mem_free(handle->data); }

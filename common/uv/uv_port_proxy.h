@@ -30,6 +30,8 @@ int uv_port_proxy_new(struct uv_env *uv, const struct port_proxy_options *o, str
                       uint16_t *ret_port, struct err *reterr);
 /* The backend is gone, so its UDP clients choose again. TCP connections end by themselves. */
 void uv_port_proxy_forget(struct uv_port_proxy *c, struct port_proxy_address gone);
+/* Returns the number of TCP connections to a backend, and with `resets` resets them. */
+size_t uv_port_proxy_connections(struct uv_port_proxy *c, struct port_proxy_address backend, bool resets);
 /* Aborts all connections at once. `choose` is not called afterwards. */
 void uv_port_proxy_free(struct uv_port_proxy *c);
 

@@ -17,7 +17,7 @@ static struct changed_service *entry(struct changed_services *w, struct slice ke
     return s;
 }
 
-static void mark(struct changed_services *w, struct slice key)
+void changed_services_mark(struct changed_services *w, struct slice key)
 {
     const struct changed_service *s = map_get(&w->services, key);
     if (s != NULL && s->service == NULL && s->slice_count == 0) {
@@ -31,7 +31,7 @@ void changed_services_put_service(struct changed_services *w, struct object *old
 {
     struct slice key = slice_str(new != NULL ? new->key : old->key);
     entry(w, key)->service = new;
-    mark(w, key);
+    changed_services_mark(w, key);
 }
 
 static void take_out(struct changed_service *s, const struct object *slice)
@@ -72,9 +72,9 @@ void changed_services_put_slice(struct changed_services *w, struct object *old, 
     if (is)
         put_in(entry(w, buf_slice(&after)), new);
     if (was)
-        mark(w, buf_slice(&before));
+        changed_services_mark(w, buf_slice(&before));
     if (is)
-        mark(w, buf_slice(&after));
+        changed_services_mark(w, buf_slice(&after));
 }
 
 bool changed_services_next(struct changed_services *w, struct slice *ret_key, struct changed_service *ret)

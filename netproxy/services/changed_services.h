@@ -30,6 +30,7 @@ void changed_services_put_slice(struct changed_services *w, struct object *old, 
  * valid until the next call. */
 bool changed_services_next(struct changed_services *w, struct slice *ret_key, struct changed_service *ret);
 bool changed_services_any(const struct changed_services *w);
+void changed_services_mark(struct changed_services *w, struct slice key);
 void changed_services_all(struct changed_services *w); /* marks all as changed, after a change of this node */
 void changed_services_release(struct changed_services *w);
 

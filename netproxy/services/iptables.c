@@ -414,6 +414,7 @@ struct iptables *iptables_new(const struct iptables_options *o)
     t->servers = (struct ipvs_rules){
         .cidr = t->cidr, .node_ip = t->node_ip, .scheduler = t->scheduler, .hides_pods = o->hides_pods};
     t->rules.balancer_ips = t->servers.balancer_ips = o->balancer_ips;
+    t->servers.abandoned = o->abandoned;
     timer_init(&t->compare, compare_chains);
     deferred_init(&t->end, end);
     return t;

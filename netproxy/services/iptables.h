@@ -21,6 +21,7 @@ struct iptables_options {
     const char *cidr; /* range of the pods; copied */
     bool hides_pods;
     const struct map *balancer_ips;  /* see iptables_hide_host; read at each commit */
+    const struct map *abandoned;     /* that of api_failover.h; read at each commit */
     struct relays *relays;           /* for the userspace mode; otherwise NULL */
     const char *scheduler, *node_ip; /* for the ipvs mode (ipvs_rules.h); copied; otherwise NULL */
     void (*committed)(void *arg, int status, const struct err *why);

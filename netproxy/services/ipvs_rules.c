@@ -39,9 +39,21 @@ static struct slice real_of(struct slice line)
     return slice_of(line.data, flag + slice_find(slice_from(line, flag), ' '));
 }
 
-static void write_removal(const char *server, struct slice line, struct buf *draining, struct buf *out)
+static bool drains(const struct ipvs_rules *r, const char *server, struct slice line)
 {
-    if (!slice_has_prefix(slice_str(server), SLICE("-t "))) {
+    const size_t flag = strlen("-t ");
+    if (!slice_has_prefix(slice_str(server), SLICE("-t ")))
+        return false;
+
+    const struct slice real = slice_from(real_of(line), MIN(flag, line.size));
+    SCOPED_TEXT char *key = mem_printf("%s %.*s", server + flag, SLICE_ARGS(real));
+    return r->abandoned == NULL || map_get(r->abandoned, slice_str(key)) == NULL;
+}
+
+static void write_removal(const struct ipvs_rules *r, const char *server, struct slice line, struct buf *draining,
+                          struct buf *out)
+{
+    if (!drains(r, server, line)) {
         buf_printf(out, "-d %s %.*s\n", server, SLICE_ARGS(real_of(line)));
         return;
     }
@@ -52,7 +64,8 @@ static void write_removal(const char *server, struct slice line, struct buf *dra
 }
 
 /* Deleting a real server would end its connections. So one of TCP gets the weight 0, and a line in `draining`. */
-static void write_reals(const char *server, struct slice old, struct slice new, struct buf *draining, struct buf *out)
+static void write_reals(const struct ipvs_rules *r, const char *server, struct slice old, struct slice new,
+                        struct buf *draining, struct buf *out)
 {
     SCOPED(map_release) struct map lines = {0}, leaving = {0};
     for (struct slice rest = old; rest.size > 0;) {
@@ -71,12 +84,13 @@ static void write_reals(const char *server, struct slice old, struct slice new, 
     while (old.size > 0) {
         const struct slice line = slice_cut(&old, '\n');
         if (map_get(&leaving, real_of(line)) != NULL)
-            write_removal(server, line, draining, out);
+            write_removal(r, server, line, draining, out);
     }
 }
 
 /* Adds the draining real servers to `text`. */
-static void server_change(const char *server, const char *before, struct buf *text, struct buf *out)
+static void server_change(const struct ipvs_rules *r, const char *server, const char *before, struct buf *text,
+                          struct buf *out)
 {
     struct slice old = slice_str(before == NULL ? "" : before), new = buf_slice(text);
     const struct slice old_way = slice_cut(&old, '\n'), new_way = slice_cut(&new, '\n');
@@ -84,7 +98,7 @@ static void server_change(const char *server, const char *before, struct buf *te
         buf_printf(out, "%s %s %.*s\n", before == NULL ? "-A" : "-E", server, SLICE_ARGS(new_way));
 
     SCOPED(buf_release) struct buf draining = {0};
-    write_reals(server, old, new, &draining, out);
+    write_reals(r, server, old, new, &draining, out);
     buf_append_slice(text, buf_slice(&draining));
 }
 
@@ -107,7 +121,7 @@ static void write_servers(struct ipvs_rules *r, const struct rule_table *b, stru
         server_text(r, rule, &text);
         SCOPED_TEXT char *before = map_remove(&r->servers, slice_str(server));
         if (before == NULL || strcmp(before, text.data) != 0)
-            server_change(server, before, &text, out);
+            server_change(r, server, before, &text, out);
         char *after = mem_slice_dup(buf_slice(&text));
         mem_free(map_put(&wanted, slice_str(server),
                          after)); /* an external address may be the node's own: the later rule wins */

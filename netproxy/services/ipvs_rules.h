@@ -17,6 +17,7 @@ struct ipvs_rules {
     const char *scheduler;      /* as in ipvsadm, such as "rr"; borrowed */
     bool hides_pods;
     const struct map *balancer_ips; /* see iptables_hide_host; borrowed */
+    const struct map *abandoned;    /* real servers that must not drain (api_failover.h); borrowed; may be NULL */
     struct map servers;             /* "-t 10.96.0.1:443" → its options and real servers, a line each */
     struct map addresses;           /* those assigned to the device */
 };

@@ -230,6 +230,35 @@ void relays_replace(struct relays *r, const struct rule_table *b)
     }
 }
 
+/* --- the connections to one endpoint --- */
+
+/* NULL: there is none. */
+static struct uv_port_proxy *proxy_of(const struct relays *r, const struct ip *service, uint16_t port)
+{
+    struct rule rule = {.protocol = RULE_TCP, .port = port};
+    char key[80];
+    ip_print(service, rule.address);
+    key_of(&rule, key);
+    const struct port *p = map_get(&r->ports, slice_str(key));
+    return p == NULL ? NULL : p->carry;
+}
+
+bool relays_have_connections(const struct relays *r, const struct ip *service, uint16_t port, const struct ip *endpoint,
+                             uint16_t endpoint_port)
+{
+    struct uv_port_proxy *proxy = proxy_of(r, service, port);
+    const struct port_proxy_address backend = {ip_to_v4(endpoint), endpoint_port};
+    return proxy != NULL && uv_port_proxy_connections(proxy, backend, false) > 0;
+}
+
+size_t relays_reset(struct relays *r, const struct ip *service, uint16_t port, const struct ip *endpoint,
+                    uint16_t endpoint_port)
+{
+    struct uv_port_proxy *proxy = proxy_of(r, service, port);
+    const struct port_proxy_address backend = {ip_to_v4(endpoint), endpoint_port};
+    return proxy == NULL ? 0 : uv_port_proxy_connections(proxy, backend, true);
+}
+
 /* --- redirect rules --- */
 
 static void write_redirect(const struct relays *r, const struct rule *rule, uint16_t to, struct buf *out)

@@ -25,6 +25,11 @@ struct relays *relays_new(const struct relays_options *o);
 void relays_change(void *relays, const struct rule *before, const struct rule *after);
 /* Replaces all rules, and closes the ports that are not among them. */
 void relays_replace(struct relays *r, const struct rule_table *b);
+/* These concern the TCP connections from one address of a Service to one endpoint. The second returns their number. */
+bool relays_have_connections(const struct relays *r, const struct ip *service, uint16_t port, const struct ip *endpoint,
+                             uint16_t endpoint_port);
+size_t relays_reset(struct relays *r, const struct ip *service, uint16_t port, const struct ip *endpoint,
+                    uint16_t endpoint_port);
 /* For iptables-restore. */
 void relays_write(const struct relays *r, const struct rule_table *b, struct buf *out);
 void relays_free(struct relays *r); /* closes all connections */

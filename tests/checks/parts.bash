@@ -94,6 +94,7 @@ group_faults() { e2e 45 store_lost KEELSON_APISERVER_PROCESSES=4; }
 group_availability() {
     local layout
     for layout in 3-follower 5-leader 5-follower 5-two; do e2e 45 sick_masters "LAYOUT=$layout"; done
+    for layout in KEELSON_PROXY_MODE={iptables,userspace} FLAGS=--ipv6; do e2e 10 pod_failover "$layout" MORE=; done
 }
 
 group_interruptions() {

@@ -12,6 +12,7 @@
 #include "common/list.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "common/kube/client/client_tls.h"
 #include "common/kube/client/client_metrics.h"
 #include "common/kube/client/elect_signs.h"
 #include "common/kube/client/multiplex.h"
@@ -112,6 +113,7 @@ struct kube_client *kube_client_new(struct env *env, const struct kube_client_op
     return c;
 }
 
+struct tls *kube_client_tls(const struct kube_client *c) { return c->tls; }
 struct env *kube_client_env(struct kube_client *c) { return c->env; }
 
 uint64_t kube_client_writes(const struct kube_client *c) { return c->writes; }

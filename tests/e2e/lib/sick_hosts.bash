@@ -98,7 +98,7 @@ end_fault() { # fault, host
 # --- outages ---
 
 start_probes() { # host, the arguments of outage_probe.js
-    nsenter --net="/run/netns/$name-$1" node tests/e2e/lib/outage_probe.js "${@:2}" >"$work/successes" &
+    nsenter --net="/run/netns/$name-$1" node tests/e2e/lib/outage_probe.js "${@:2}" >>"$work/successes" &
     helpers+=("$!") probes_pid=$!
 }
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # release build: it measures times
 # One sick master harms no other. Installed masters with a virtual address get one fault after another, while clients on
-# a node measure the outages. The first sick master holds the address, and leads the controllers and schedulers.
-# Only in 3-follower a healthy one does. Before each fault, clients of both load balancers return to the sick master.
+# a node and in a pod measure the outages. The first sick master holds the address, and leads the controllers and
+# schedulers. Only in 3-follower a healthy one does. Before each fault, the clients return to the sick master.
 #   LAYOUT   3-leader (default), 3-follower, 5-leader or 5-follower: the number of masters, and the sick one's role in
 #            the store. 5-two: the leader and a follower are sick
 #   FAULTS   some of those below; `none` shows what the machine's load alone causes
@@ -21,8 +21,9 @@ faults=({hung,full,read-only}-disk frozen-{raftstore,apiserver,controllers,sched
 [ -z "${FAULTS:-}" ] || read -ra faults <<<"$FAULTS"
 address=$network.100 at=$masters holder=1
 [ "$layout" != 3-follower ] || holder=2
-shared=("${all_masters[@]/#m/address}") # the balancer spreads them, so that one should use the sick master
-clients=("${all_masters[@]}" "${shared[@]}" balancer controllers scheduler)
+shared=("${all_masters[@]/#m/address}")              # the balancer spreads them, so that one should use the sick master
+mapfile -t in_pod < <(seq -f pod%g $((3 * masters))) # the Service spreads them at random
+clients=("${all_masters[@]}" "${shared[@]}" "${in_pod[@]}" balancer controllers scheduler)
 export KUBECONFIG=$work/$at/admin.kubeconfig
 
 with_clock() { LD_PRELOAD=$bin/../faults/clock.so NEMESIS_CONTROL=$work/control.$1 host "$@"; }
@@ -67,14 +68,14 @@ timed_column() { # aim in seconds, the arguments of `outage`
     seconds=$(outage "${@:2}")
     column "$seconds" is_within "$1" "$seconds"
 }
-print_row() { printf '%-10s %-18s %8s %8s %8s %11s %9s %8s %6s %7s\n' "$@"; }
+print_row() { printf '%-10s %-18s %8s %8s %6s %8s %11s %9s %8s %6s %7s\n' "$@"; }
 
 run_cell() { # fault
     local i began ended recovered before asking client back=90 hold=${HOLD:-55} row=("$layout" "$1")
     until_true 90 "the node uses m1" node_uses_sick
     until_true 90 "m$holder has its roles" is_prepared
-    kill -HUP "$probes_pid"
-    until_true 90 "the clients have reconnected" has_served_since $(($(now_ms) + 1000)) "${shared[@]}"
+    kill -HUP "$probes_pid" "$pod_probes_pid"
+    until_true 90 "the clients have reconnected" has_served_since $(($(now_ms) + 1000)) "${shared[@]}" "${in_pod[@]}"
     before=$(pods) || fail "the pod"
 
     began=$(now_ms)
@@ -93,6 +94,7 @@ run_cell() { # fault
 
     timed_column 5 "$began" "$recovered" "${healthy_masters[@]}"
     timed_column 15 "$began" "$recovered" "${shared[@]}"
+    timed_column 15 "$began" "$recovered" "${in_pod[@]}"
     for client in balancer controllers scheduler; do timed_column 15 "$began" "$recovered" "$client"; done
     [ "$1" != partition ] || back=2
     timed_column "$back" "$ended" "$recovered" "${all_masters[@]}"
@@ -119,8 +121,12 @@ for i in "${shared[@]}"; do probes+=("api,$i,https://$address:6443"); done
 for i in controllers scheduler; do probes+=("$i,$i,https://$network.$at:6443"); done
 for ((i = 1; i <= masters; i++)); do probes+=("api,m$i,https://$network.$i:6443"); done
 start_probes "$hosts" "${probes[@]}"
+probes=("${in_pod[@]/#/api,}")
+pid=$(pod_pid bystander) || fail "the pod's process"
+nsenter -n -t "$pid" node tests/e2e/lib/outage_probe.js "${probes[@]/%/,https://10.96.0.1:443}" >>"$work/successes" &
+helpers+=("$!") pod_probes_pid=$!
 
-print_row layout fault masters address balancer controllers scheduler recovery pod status >"$work/logs/table"
+print_row layout fault masters address pods balancer controllers scheduler recovery pod status >"$work/logs/table"
 for fault in "${faults[@]}"; do
     step "$fault"
     run_cell "$fault"

@@ -336,6 +336,28 @@ static void ipvs_serves_the_cluster_without_a_local_endpoint(void **state UNUSED
     buf_release(&text);
 }
 
+/* A real server without weight keeps its connections, and a deleted one loses them. */
+static void ipvs_deletes_an_abandoned_master(void **state UNUSED)
+{
+    static const struct thing api = {"api", SERVICE("api", "\"clusterIP\":\"10.96.0.1\"," HTTP "}]}}"),
+                                     "{\"addresses\":[\"10.0.0.1\"]}"};
+    SCOPED(map_release) struct map abandoned = {0};
+    struct ipvs_rules rules = {
+        .cidr = "10.244.0.0/16", .node_ip = "10.0.0.11", .scheduler = "rr", .abandoned = &abandoned};
+    struct rule_table book = {0};
+    SCOPED(buf_release) struct buf text = {0};
+    map_put(&abandoned, SLICE("10.96.0.1:80 10.0.0.2:8080"), &rules);
+    put(&book, &api, nothing, NULL);
+    ipvs_rules_adopt(&rules, SLICE("-A -t 10.96.0.1:80 -s rr\n-a -t 10.96.0.1:80 -r 10.0.0.2:8080 -m -w 0\n"
+                                   "-a -t 10.96.0.1:80 -r 10.0.0.3:8080 -m -w 1\n"));
+
+    ipvs_rules_write(&rules, &book, &text);
+    assert_non_null(strstr(text.data, "-d -t 10.96.0.1:80 -r 10.0.0.2:8080\n"));
+    assert_non_null(strstr(text.data, "-e -t 10.96.0.1:80 -r 10.0.0.3:8080 -m -w 0\n"));
+    ipvs_rules_release(&rules);
+    rule_table_release(&book);
+}
+
 static bool succeeds(const char *command)
 {
     FILE *from = popen(command, "re");
@@ -498,6 +520,7 @@ int main(void)
         cmocka_unit_test(iptables_chains_are_compared),
         cmocka_unit_test(ipvs_text),
         cmocka_unit_test(ipvs_hides_the_host),
+        cmocka_unit_test(ipvs_deletes_an_abandoned_master),
         cmocka_unit_test(ipvs_serves_the_cluster_without_a_local_endpoint),
         cmocka_unit_test(ipvs),
         cmocka_unit_test(userspace),
