@@ -121,7 +121,7 @@ survives() { # name, master, script, its arguments
     none_hangs "$1-$2" >"$work/hanging" || echo "  $(wc -l <"$work/hanging") of 32 watches hang"
     sleep 5
     gap=$(longest_gap "$healthy" "$revision")
-    echo "  the Lease was not renewed for $gap s; watches ended: $(count_ended pod) in the pod, $(count_ended node) outside"
+    echo "  the Lease was not renewed for $gap s; ended: $(count_ended pod) in the pod, $(count_ended node) outside"
 
     [ ! -s "$work/hanging" ] && [ "${gap/./}" -lt 100 ] || fail "clients have stayed with master-$2"
     [ "$(count_ended pod)" -lt 16 ] && [ "$(count_ended '')" -gt 0 ] || fail "the wrong watches have ended"
