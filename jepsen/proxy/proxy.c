@@ -15,7 +15,7 @@
 
 #define BUFFERED_BYTES_MAX (16 * 1024 * 1024) /* for each response; the server must then wait */
 #define LIST_BYTES_MAX (1024 * 1024 * 1024)
-#define CONNECT_MS 5000
+#define CONNECT_MS 30000
 #define OWN_HEADERS_MAX 5
 
 struct fault_proxy {

@@ -27,13 +27,13 @@ timeout: 60s
 faults: $2
 END
     chaos_exits 0 run --scenario "$operator/manager.yaml"
-    log=$(cat "$report"/run-*/program-1.log)
+    log=$(grep reflector.go "$report"/run-*/program-1.log)
 }
 
 step "with streaming lists"
 manager true '[{fault: lost-response, write: 1}, {fault: missed-state, step: 2}, {fault: stale, step: 3, write: 1}]'
 expect "client-go has decoded the end of its watch" "too old resource version" "$log"
-expect "it has used streaming lists" "[wW]atch-list" "$log"
+expect "it has used streaming lists" "end of initial events stream" "$log"
 
 step "with ordinary lists"
 manager false '[{fault: crash, write: 1}, {fault: stale-restart, step: 2, write: 1, resource: replicasets}]'

@@ -7,7 +7,7 @@ hosts=3 names=('' alpha bravo charlie)
 . tests/e2e/lib/hosts.bash
 . tests/e2e/lib/chaos.bash
 
-out=$(host 1 init --host alpha 2>&1) || fail "init: $out"
+out=$(host 1 init --pods --host alpha 2>&1) || fail "init: $out"
 take_lines "$out"
 out=$(host 2 "${master[@]}" --host bravo 2>&1 && host 3 "${master[@]}" --host charlie 2>&1) || fail "join: $out"
 export KUBECONFIG=$work/1/admin.kubeconfig

@@ -547,6 +547,16 @@ static void tell_probes(const struct campaign *c)
     }
 }
 
+static void tell_faults(const struct campaign *c)
+{
+    (void)printf("faults: %s\n", json_string_at(c->shown, "name").data);
+    for (struct json_iterator i = json_iterate(json_get(c->shown, "faults")); json_next(&i);)
+        if (!json_bool_at(i.value, "ran", false))
+            (void)printf("  %s has not run: %s\n", json_string_at(i.value, "fault").data,
+                         json_string_at(i.value, "reason").data);
+    (void)printf("replay: keelson chaos replay %s\n", c->pool.directory);
+}
+
 static int conclude(struct campaign *c)
 {
     if (c->pool.is_interrupted && !is_result(c->summary, "failed"))
@@ -565,8 +575,7 @@ static int conclude(struct campaign *c)
         (void)printf("%s: %.*s\n", has_failed ? "FAILED" : "UNDECIDED", SLICE_ARGS(buf_slice(&cause)));
     }
     if (has_failed)
-        (void)printf("faults: %s\nreplay: keelson chaos replay %s\n", json_string_at(c->shown, "name").data,
-                     c->pool.directory);
+        tell_faults(c);
 
     struct err why;
     const int rv = write_outputs(c, &why);

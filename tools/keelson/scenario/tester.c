@@ -153,8 +153,9 @@ static void fail_to_settle(struct tester *t, const struct settling *s)
                               seconds, tester_log_tail(t, t->replicas[0].log));
     else if (s->unmet != NULL)
         json_set_int(t->doc,
-                     tester_fail(t, "eventually", s->unmet->line, "\"%s\" still %s after %g s; the last write is %s",
-                                 s->unmet->name, s->why_unmet.message, seconds, t->last_write.data),
+                     tester_fail(t, "eventually", s->unmet->line,
+                                 "%g s after the last step and fault, \"%s\" %s; the last write is %s", seconds,
+                                 s->unmet->name, s->why_unmet.message, t->last_write.data),
                      "revision", t->revision);
     else if (s->differences.size > 0)
         json_set_int(t->doc,
