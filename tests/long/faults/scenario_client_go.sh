@@ -8,7 +8,6 @@ kubernetes=$(tests/support/kube_apiserver.sh "$@") || { echo "$kubernetes" && ex
 operator_reset
 manager() { # true or false for streaming lists, faults
     cat >"$operator/manager.yaml" <<END
-cluster: {nodes: 1}
 setup: {run: 'kill -STOP "\$(cut -d " " -f 1 "\$KEELSON_DIR"/pids/*controllers)"'}
 program: >-
   exec $kubernetes/kube-controller-manager --kubeconfig \$KUBECONFIG --secure-port 0 --leader-elect=false -v 4
