@@ -125,14 +125,11 @@ static bool is_old_source(const struct json *source)
            (slice_is(group, "snapshot.storage.k8s.io") && slice_is(kind, "VolumeSnapshot"));
 }
 
-/* dataSource and dataSourceRef default to each other, unless dataSourceRef names a namespace. Only a stored claim may
- * do that, because the gate CrossNamespaceVolumeDataSource is off. */
-static void complete(struct json_doc *d, struct json *v, const struct json *old, UNUSED int64_t now_us)
+/* dataSource and dataSourceRef default to each other, unless dataSourceRef names a namespace. Kubernetes drops such a
+ * reference without an alpha gate. It stays here, because the claim would silently start empty. */
+static void complete(struct json_doc *d, struct json *v, UNUSED const struct json *old, UNUSED int64_t now_us)
 {
     struct json *spec = json_get(v, "spec");
-    if (json_string_at(spec, "dataSourceRef.namespace").size > 0 && json_at(old, "spec.dataSourceRef") == NULL)
-        (void)json_remove(spec, "dataSourceRef"); /* it exists */
-
     const struct json *ref = json_get(spec, "dataSourceRef");
     if (ref == NULL && json_get(spec, "dataSource") != NULL && !is_old_source(json_get(spec, "dataSource")))
         (void)json_remove(spec, "dataSource"); /* it exists */

@@ -697,6 +697,19 @@ static void test_default_classes(void **state)
     json_doc_free(d);
 }
 
+/* Without its source it would start empty. */
+static void test_claim_with_a_source_in_a_namespace(void **state)
+{
+    struct fixture *f = *state;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    struct json *o = make(f, d, CLAIMS,
+                          "{\"metadata\":{\"name\":\"c\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+                          "\"resources\":{\"requests\":{\"storage\":\"1Gi\"}},\"dataSourceRef\":{"
+                          "\"kind\":\"PersistentVolumeClaim\",\"name\":\"b\",\"namespace\":\"other\"}}}");
+    assert_slice_equal(json_string_at(o, "spec.dataSourceRef.namespace"), "other");
+    assert_null(json_at(o, "spec.dataSource")); /* it would name a claim of this namespace */
+}
+
 static void test_claims(void **state)
 {
     struct fixture *f = *state;
@@ -934,6 +947,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_daemon_sets, setup, teardown),
         cmocka_unit_test_setup_teardown(test_volumes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_claims, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_claim_with_a_source_in_a_namespace, setup, teardown),
         cmocka_unit_test_setup_teardown(test_default_classes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_limits_and_quotas, setup, teardown),
         cmocka_unit_test_setup_teardown(test_budgets, setup, teardown),
