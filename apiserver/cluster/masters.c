@@ -303,25 +303,27 @@ static void masters_answered(struct self_call *c, int status, struct slice body)
     }
 }
 
-static const char *own_keys(const struct apiserver *a) { return a->vault == NULL ? "none" : vault_digest(a->vault); }
-
 static void note_keys(struct masters *m, const struct kv_range_result *leases)
 {
-    SCOPED_TEXT char *member = mem_printf("\"keys\":\"%s\"", own_keys(m->api));
+    SCOPED_TEXT char *own = vault_identify_keys(m->api->vault);
+    SCOPED_TEXT char *member = mem_printf("\"keys\":\"%s\"", own);
     bool same = true;
     for (const struct kv *kv = leases->kvs; kv < leases->kvs + leases->kv_count; kv++)
         same = same && memmem(kv->value.data, kv->value.size, member, strlen(member)) != NULL;
-    (void)snprintf(m->keys, sizeof m->keys, "%s", same ? own_keys(m->api) : ""); /* fits */
+    (void)snprintf(m->keys, sizeof m->keys, "%s", same ? own : ""); /* fits */
 }
 
 const char *masters_doubt_keys(const struct apiserver *a, int64_t age_ms)
 {
-    if (!vault_is_current(a->vault) || (a->masters != NULL && strcmp(a->masters->keys, own_keys(a)) != 0))
-        return "the masters' encryption configurations differ, or one of them has not been loaded";
+    SCOPED_TEXT char *own = vault_identify_keys(a->vault);
+    if (!vault_is_current(a->vault))
+        return "a master has not loaded its changed encryption configuration";
     if (!vault_healthy(a->vault))
         return "a KMS plugin is not healthy";
     if (vault_has_kms(a->vault) && age_ms < KMS_POLL_MS + KEYS_KNOWN_MS)
         return "the masters may not have asked their KMS plugins for the newest key yet";
+    if (a->masters != NULL && strcmp(a->masters->keys, own) != 0)
+        return "the masters' encryption configurations differ, or their KMS plugins name different keys";
     if (masters_have_another(a) && age_ms < KEYS_KNOWN_MS)
         return "the other masters may not have stated their newest keys yet";
     return NULL;
@@ -371,6 +373,7 @@ static void masters_beat(struct timer *t)
     struct apiserver *a = m->api;
     struct beat *b = m->beat = NEW(struct beat);
     struct buf key = {0}, value = {0};
+    SCOPED_TEXT char *keys = vault_identify_keys(a->vault);
     b->api = a;
     b->began_ms = clock_monotonic_ms(&a->env->clock);
     b->call.done = beat_done;
@@ -380,7 +383,7 @@ static void masters_beat(struct timer *t)
     TRANSITION(m->step, FROM(MASTERS_IDLE), MASTERS_BEATING);
     buf_printf(&key, LEASE_PREFIX "%s", m->address);
     buf_printf(&value, "{\"address\":\"%s\",\"port\":%d,\"minor\":%u,\"keys\":\"%s\",\"beat\":%" PRIu64 "}", m->address, m->port,
-               release_own_minor(a), own_keys(a), ++m->beats);
+               release_own_minor(a), keys, ++m->beats);
     char silent[sizeof LEASE_PREFIX + MASTER_ADDRESS_MAX] = "";
     for (size_t i = 0; i < m->seen_count; i++) /* one in each beat */
         if (m->seen[i].stored && !m->seen[i].alive)

@@ -316,6 +316,7 @@ static void poll_status(struct timer *t)
 }
 
 bool kms_healthy(const struct kms *k) { return k->healthy; }
+struct slice kms_key_id(const struct kms *k) { return k->own.seed == NULL ? SLICE("") : buf_slice(&k->own.key_id); }
 
 const char *kms_refusal(const struct kms *k)
 {

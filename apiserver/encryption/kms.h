@@ -26,6 +26,7 @@ void kms_close(struct kms *k, void (*closed)(void *arg)); /* with the `arg` of k
 /* If `s` is for the same plugin, takes its timeout, asks for the plugin's status at once, and returns true. */
 bool kms_reconfigure(struct kms *k, const struct kms_settings *s);
 bool kms_healthy(const struct kms *k);
+struct slice kms_key_id(const struct kms *k); /* it encrypts under that key; empty: there is none yet */
 
 const char *kms_refusal(const struct kms *k); /* why nothing can be encrypted now; NULL: it can */
 void kms_seal(const struct kms *k, const uint8_t fresh[ENVELOPE_RANDOM_SIZE], struct slice key, struct slice value,

@@ -317,6 +317,13 @@ void providers_bind(struct providers *p, struct kms *(*find)(void *arg, const st
     }
 }
 
+void providers_print_kms_keys(const struct providers *p, struct buf *out)
+{
+    for (const struct rule *r = p->rules; r < p->rules + p->rule_count; r++)
+        if (r->keys[0].kms != NULL)
+            json_print_string(kms_key_id(r->keys[0].kms->plugin), out);
+}
+
 const char *providers_refusal(const struct providers *p, struct slice key)
 {
     const struct rule *r = rule_for(p, key);

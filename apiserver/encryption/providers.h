@@ -23,6 +23,7 @@ size_t providers_warn(const struct providers *p, struct log *log);
 
 /* Gives each KMS provider its plugin, which must outlive `p`. Call it before any of the functions below. */
 void providers_bind(struct providers *p, struct kms *(*find)(void *arg, const struct kms_settings *s), void *arg);
+void providers_print_kms_keys(const struct providers *p, struct buf *out); /* the IDs of those that encrypt */
 /* These two are the functions of struct store_codec. */
 const char *providers_refusal(const struct providers *p, struct slice key);
 bool providers_ready(const struct providers *p, struct slice key, struct slice stored);

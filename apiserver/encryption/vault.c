@@ -233,7 +233,24 @@ static bool are_healthy(const struct vault *v, bool current)
     return true;
 }
 
-bool vault_is_current(const struct vault *v) { return v == NULL || config_watch_is_current(&v->file); }
+/* Without reloads nothing watches the file, but it may have been changed for the next start. */
+bool vault_is_current(const struct vault *v)
+{
+    return v == NULL || (config_watch_is_current(&v->file) && file_stamp_same(v->file.stamp, file_stamp(v->file.file)));
+}
+
+char *vault_identify_keys(const struct vault *v)
+{
+    if (v == NULL)
+        return mem_strdup("none");
+
+    SCOPED(buf_release) struct buf all = {0};
+    char digest[ENCRYPTION_DIGEST_TEXT];
+    buf_append_str(&all, v->digest);
+    providers_print_kms_keys(v->providers, &all);
+    tls_sha256_text(buf_slice(&all), digest);
+    return mem_strdup(digest);
+}
 
 const char *vault_digest(const struct vault *v) { return v == NULL ? NULL : v->digest; }
 bool vault_has_kms(const struct vault *v) { return v != NULL && v->codec.ready != NULL; }

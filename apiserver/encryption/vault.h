@@ -25,7 +25,9 @@ void vault_metrics(struct vault *v, struct metrics *m);                  /* NULL
 bool vault_has_kms(const struct vault *v);                               /* false for NULL */
 bool vault_healthy(const struct vault *v);                               /* all KMS plugins are; true for NULL */
 bool vault_is_current(const struct vault *v);                            /* its keys are the file's; true for NULL */
-const char *vault_digest(const struct vault *v);                         /* identifies the keys in use; NULL for NULL */
+const char *vault_digest(const struct vault *v);                         /* identifies the file in use; NULL for NULL */
+/* Identifies the keys in use, with those that the KMS plugins have named. "none" for NULL. The caller frees it. */
+char *vault_identify_keys(const struct vault *v);
 /* Decrypts a value from the archive with the current keys, or with those that `head`, the head of its file, lists.
  * Returns `stored` if it is not encrypted or no key fits. Sets *ret_waits while a KMS plugin is asked. Accepts NULL. */
 struct slice vault_open_archived(struct vault *v, struct slice key, struct slice stored, struct slice head,

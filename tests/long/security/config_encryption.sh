@@ -78,7 +78,7 @@ expect "the check of a young migration" 'may not have asked their KMS.* 503$' "$
 touch "$file"
 rewritten() { as admin "$secrets/ours" '{"metadata":{"name":"ours"},"stringData":{"word":"sesame"}}' -X PUT && readable secrets/kube-system/ours; }
 until_output 30 "an update without changes uses it" 'key-2' rewritten
-expect "the check of an older one" 'not stored under the first.* 503$' "$(as admin "$secrets?checkKeys=30000")"
+until_output 30 "the check after the next beat" 'not stored under the first.* 503$' as admin "$secrets?checkKeys=30000"
 
 step "a plugin that hangs"
 plugin_has key-2 hang

@@ -352,6 +352,26 @@ static void test_file_changes(void **state)
     direct_release(&d);
 }
 
+/* Otherwise a migration would succeed with the former key. */
+static void test_changed_file_without_reloads(void **state UNUSED)
+{
+    struct direct d;
+    struct vault *v = NULL;
+    SCOPED_TEXT char *name = mem_printf("/tmp/encryption-test-%d", (int)getpid());
+    direct_init(&d);
+    write_file(name, SECRETS(GCM(KEY1)));
+    assert_ok(vault_new(&d.env, name, false, &v, NULL));
+    assert_true(vault_is_current(v));
+
+    write_file(name, SECRETS(GCM(KEY2 ", " KEY1)));
+    direct_run_ms(&d, CONFIG_WATCH_MS + 2);
+    assert_false(vault_is_current(v));
+
+    assert_int_equal(unlink(name), 0);
+    vault_close(v, NULL, NULL);
+    direct_release(&d);
+}
+
 static void test_plaintext_without_identity(void **state UNUSED)
 {
     static const char *const keys[] = {"/registry/secrets/default/a", "/registry/secrets/default/b",
@@ -403,6 +423,7 @@ int main(void)
                                        cmocka_unit_test(test_wrong_cbc_key),
                                        cmocka_unit_test(test_known_answers),
                                        cmocka_unit_test(test_file_changes),
+                                       cmocka_unit_test(test_changed_file_without_reloads),
                                        cmocka_unit_test(test_plaintext_without_identity),
                                        cmocka_unit_test(test_envelope)};
     return cmocka_run_group_tests(tests, NULL, NULL);
