@@ -167,7 +167,7 @@ sim: ## SEED=n: one simulated cluster history; prints its trace hash
 up: deps-run ## MASTERS=3 NODES=2 INGRESS=1 STATIC=1: start a cluster under .cluster and wait until it is Ready
 	@tools/progress.sh $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) DEBUG_FLAGS=-g1 runnable
 	@$(if $(STATIC),tools/images_master.sh $(B)/bin build/images)
-	@$(B)/bin/keelson up $(if $(STATIC),--static-masters) --masters $(or $(MASTERS),3) --nodes $(or $(NODES),2) $(if $(INGRESS),--ingress --gateway-api --load-balancer) $(if $(CLUSTER_DIR),--dir $(CLUSTER_DIR))
+	@$(B)/bin/keelson up $(if $(STATIC),--static-masters) --masters $(or $(MASTERS),3) --nodes $(or $(NODES),2) $(if $(INGRESS),--ingress --gateway-api --load-balancer) --dir $(or $(CLUSTER_DIR),.cluster)
 
 down: ## delete that cluster
 	@[ -x build/bin/keelson ] || [ ! -e $(or $(CLUSTER_DIR),.cluster) ] || $(MAKE) --no-print-directory runnable

@@ -59,4 +59,13 @@ expect "token" "keelson init or keelson join" "$("$bin/keelson" token --dir "$wo
 for command in recover doctor down; do
     expect "help $command" "default /var/lib/keelson on an installed host" "$("$bin/keelson" help "$command")"
 done
+
+step "KEELSON_DIR counts like --dir"
+with_variable() { env -C /proc -u KUBECONFIG "HOME=$work" "KEELSON_DIR=$1" "$bin/keelson" "${@:2}" 2>&1; }
+for command in status token kubeconfig "pki rotate-ca" "snapshot list" "undo namespace/default"; do
+    read -ra words <<<"$command"
+    expect "$command" "$work/none" "$(with_variable "$work/none" "${words[@]}")"
+done
+expect "config" "$work/none" "$(with_variable "$work/none" config apply "$work/example.yaml")"
+expect "up" "/proc/chosen" "$(with_variable /proc/chosen up)"
 [ ! -e "$work/none" ] || fail "a directory was created"

@@ -7,6 +7,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "tools/keelson/caller/environment.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/state/unfinished.h"
 
@@ -55,22 +56,11 @@ static bool is_installed(void)
 
 static bool has_both(void) { return is_installed() && access(".cluster/cluster.json", F_OK) == 0; }
 
-static const char *from_environment(void)
-{
-    const char *directory = getenv(DIRECTORY_VARIABLE);
-    return directory != NULL && directory[0] != '\0' ? directory : NULL;
-}
-
-const char *cluster_directory_to_read(void)
-{
-    if (from_environment() != NULL)
-        return from_environment();
-    return is_installed() ? installed : local;
-}
+const char *cluster_directory_to_read(void) { return environment_directory_or(is_installed() ? installed : local); }
 
 const char *cluster_directory(void)
 {
-    return from_environment() == NULL && has_both() ? undecided : cluster_directory_to_read();
+    return environment_directory_or(has_both() ? undecided : cluster_directory_to_read());
 }
 
 int cluster_check_choice(const char *directory, struct err *reterr)
@@ -87,7 +77,7 @@ int cluster_check_choice(const char *directory, struct err *reterr)
 static bool is_default(const char *directory)
 {
     return directory == installed || directory == local || directory == undecided ||
-           (directory != NULL && directory == from_environment());
+           (directory != NULL && directory == environment_directory_or(NULL));
 }
 
 int take_flags(struct keelson_args a, const struct flag *flags, struct flags_result *ret, struct err *reterr)

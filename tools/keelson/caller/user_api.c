@@ -14,6 +14,7 @@
 #include "common/kube/path.h"
 #include "common/text_file.h"
 #include "tools/keelson/caller/cli.h"
+#include "tools/keelson/caller/environment.h"
 #include "tools/keelson/caller/exec_plugin.h"
 
 #define REQUEST_MS 60000 /* a write may wait for several webhooks */
@@ -39,7 +40,8 @@ static int read_context(struct user_api *u, const struct user_api_options *o, st
     const char *names = o->kubeconfig;
     const bool is_list = names == NULL && o->directory == NULL && slice_str(getenv("KUBECONFIG")).size > 0;
     if (names == NULL)
-        names = is_list ? getenv("KUBECONFIG") : default_file(u, o->directory, reterr);
+        names =
+            is_list ? getenv("KUBECONFIG") : default_file(u, o->directory ?: environment_directory_or(NULL), reterr);
     if (names == NULL)
         return reterr->code;
 

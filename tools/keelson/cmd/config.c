@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include <signal.h>
 
+#include "tools/keelson/caller/environment.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/upgrade/reconfigure.h"
 #include "tools/keelson/upgrade/review.h"
@@ -335,7 +336,7 @@ int keelson_config(struct keelson_args a)
         return complain_usage(KEELSON_CONFIG_USAGE);
     int rv = file == NULL ? 0 : configure_read(file, &g, &err);
     if (rv == 0)
-        rv = run(verb, &g, choose_directory(directory, &g), accepts_changes, &err);
+        rv = run(verb, &g, choose_directory(directory ?: environment_directory_or(NULL), &g), accepts_changes, &err);
     config_release(&g);
     return rv == 0 ? 0 : complain(&err);
 }

@@ -13,8 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/mem.h"
-#include "tools/keelson/caller/cli.h"
+#include "tools/keelson/caller/environment.h"
 #include "tools/keelson/cmd/commands.h"
 
 #define EXIT_CANNOT_RUN 126
@@ -34,9 +33,7 @@ static int shell_code(int status)
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     (void)dup2(output, STDOUT_FILENO);
 
-    SCOPED_TEXT char *kubeconfig = mem_printf("%s/admin.kubeconfig", directory);
-    (void)setenv("KUBECONFIG", kubeconfig, 1);
-    (void)setenv(DIRECTORY_VARIABLE, directory, 1);
+    environment_choose_cluster(directory);
     (void)execvp(command[0], command);
 
     const int number = errno;

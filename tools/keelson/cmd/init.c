@@ -2,6 +2,7 @@
  * interruption. keelson token prints the command that joins another host. */
 #include "common/base.h"
 #include "tools/keelson/balancer/address.h"
+#include "tools/keelson/caller/environment.h"
 #include "tools/keelson/pki/backup_key.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/install/configure.h"
@@ -68,7 +69,7 @@ int keelson_init(struct keelson_args a)
 
 int keelson_token(struct keelson_args a)
 {
-    const char *directory = KEELSON_STATE_DIR;
+    const char *directory = environment_directory_or(KEELSON_STATE_DIR);
     bool master = false;
     unsigned valid_ms = FLAG_MS_NONE;
     const struct flag flags[] = {

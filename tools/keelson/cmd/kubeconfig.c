@@ -9,6 +9,7 @@
 #include "common/duration.h"
 #include "common/env/net.h"
 #include "common/process/flags.h"
+#include "tools/keelson/caller/environment.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cmd/commands.h"
 #include "tools/keelson/membership/clocks.h"
@@ -73,7 +74,7 @@ static int check_and_print(const struct cluster *c, const char *user, char *list
 
 int keelson_kubeconfig(struct keelson_args a)
 {
-    const char *directory = KEELSON_STATE_DIR, *user = NULL, *valid = NULL;
+    const char *directory = environment_directory_or(KEELSON_STATE_DIR), *user = NULL, *valid = NULL;
     SCOPED(buf_release) struct buf groups = {0};
     const struct flag flags[] = {
         {.name = "user",

@@ -13,6 +13,7 @@
 #include "common/mem.h"
 #include "common/crypto/pki.h"
 #include "common/crypto/pki_request.h"
+#include "tools/keelson/caller/environment.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/pki/rotation_phases.h"
 #include "tools/keelson/install/install.h"
@@ -494,7 +495,7 @@ static int rotate(const struct cluster *c, bool finishes, bool force, struct err
 
 int keelson_pki(struct keelson_args a)
 {
-    const char *directory = KEELSON_STATE_DIR;
+    const char *directory = environment_directory_or(KEELSON_STATE_DIR);
     bool finishes = false, force = false;
     const struct flag flags[] = {
         {.name = "finish",

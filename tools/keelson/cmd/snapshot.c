@@ -9,6 +9,7 @@
 #include "tools/keelson/backup/handover.h"
 #include "tools/keelson/backup/role.h"
 #include "tools/keelson/backup/source.h"
+#include "tools/keelson/caller/environment.h"
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/install/kubelets.h"
@@ -355,7 +356,8 @@ static int run_take_over(const char *directory, struct cluster *c, struct err *r
 int keelson_snapshot(struct keelson_args a)
 {
     struct cluster c = {0};
-    struct restoring r = {.install = {.directory = KEELSON_STATE_DIR, .master = true}, .c = &c};
+    struct restoring r = {.install = {.directory = environment_directory_or(KEELSON_STATE_DIR), .master = true},
+                          .c = &c};
     bool trial = false, take_over = false;
     const struct flag flags[] = {
         {.name = "key",

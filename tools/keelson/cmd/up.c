@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/process/flags.h"
+#include "tools/keelson/caller/environment.h"
 #include "tools/keelson/backup/source.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/cluster/loopback.h"
@@ -434,7 +435,7 @@ int keelson_up(struct keelson_args a)
         const int usual = complain(&err);
         return command != NULL ? EPHEMERAL_FAILED : usual;
     }
-    int rv = directory_prepare(directory == NULL ? ".cluster" : directory, &c, &err);
+    int rv = directory_prepare(directory ?: environment_directory_or(".cluster"), &c, &err);
     if (rv == 0)
         rv = cluster_lock(c.directory, &err);
     if (rv < 0)

@@ -67,7 +67,8 @@ int migrate_confirm(struct migration *m, struct err *reterr)
     if (rv != 0)
         return rv;
 
-    (void)execl(move_program(h, "keelson"), "keelson", "config", "apply", MOVE_CONFIRMED, NULL);
+    (void)execl(move_program(h, "keelson"), "keelson", "config", "apply", MOVE_CONFIRMED, "--dir", KEELSON_STATE_DIR,
+                NULL);
     return err_set_errno(reterr, errno, "run keelson config apply");
 }
 
