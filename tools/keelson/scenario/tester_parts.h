@@ -1,5 +1,5 @@
-/* What the files of a run share. tester.c is its sequence, and blocks. Everything else reacts on the event loop, which
- * turns whenever that sequence waits. */
+/* What the files of a run share. tester.c and tester_sequence.c block. Everything else reacts on the event loop, which
+ * turns whenever they wait. */
 #ifndef TOOLS_KEELSON_SCENARIO_TESTER_PARTS_H
 #define TOOLS_KEELSON_SCENARIO_TESTER_PARTS_H
 
@@ -13,6 +13,7 @@
 
 #define TESTER_ARGUMENTS_MAX 40
 #define TESTER_NOBODY (-1)
+#define TESTER_TICK_MS 10
 
 struct tester;
 
@@ -148,6 +149,12 @@ void tester_reap(struct tester_process *p);
 bool tester_follow(struct tester *t); /* from now on, `always` is checked at each revision */
 bool tester_catch_up(struct tester *t);
 void tester_unfollow(struct tester *t);
+
+/* --- tester_sequence.c --- */
+
+bool tester_test(struct tester *t);
+/* A step that fails gives the run this `result`, with a cause of this `kind`. */
+bool tester_do_steps(struct tester *t, const struct scenario_steps *steps, const char *result, const char *kind);
 
 /* --- tester_steps.c --- */
 

@@ -25,12 +25,25 @@ static bool is_in_scope(const struct scenario *s, struct slice namespace)
     return s->namespace != NULL ? slice_is(namespace, s->namespace) : !slice_has_prefix(namespace, SLICE("kube-"));
 }
 
+static const char *built_in_prefix(const char *plural)
+{
+    static const char *const irregular[][2] = {{"nodes", "minions"},
+                                               {"ingresses", "ingress"},
+                                               {"services", "services/specs"},
+                                               {"endpoints", "services/endpoints"},
+                                               {"replicationcontrollers", "controllers"}};
+    for (size_t i = 0; i < ARRAY_LEN(irregular); i++)
+        if (strcmp(plural, irregular[i][0]) == 0)
+            return irregular[i][1];
+    return plural;
+}
+
 /* A value that cannot be read names no kind, so its key must tell whether it matters. */
 static int refuse_unreadable(const struct world *w, struct slice key, struct err *reterr)
 {
     for (size_t i = 0; i < w->scenario->resource_count; i++) {
         const char *plural = w->scenario->resources[i].plural;
-        SCOPED_TEXT char *built_in = mem_printf("/registry/%s/", plural);
+        SCOPED_TEXT char *built_in = mem_printf("/registry/%s/", built_in_prefix(plural));
         SCOPED_TEXT char *custom = mem_printf("/registry/%.*s/%s/", SLICE_ARGS(w->resources[i].group), plural);
         if (slice_has_prefix(key, slice_str(built_in)) || slice_has_prefix(key, slice_str(custom)))
             return err_set(reterr, ERR_FORMAT, "line %u: the store has %s encrypted: remove them from objects",

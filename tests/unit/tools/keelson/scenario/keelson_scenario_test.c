@@ -145,6 +145,21 @@ static void an_invariant_sees_the_objects_and_the_write(UNUSED void **state)
     assert_non_null(strstr(judge_write(&w, "/registry/pods/x/a", "k8s:enc:", &why), "line 2: the store has pods enc"));
 }
 
+static void an_encrypted_resource_is_refused_under_its_own_prefix(UNUSED void **state)
+{
+    static const char *const keys[] = {"/registry/minions/a", "/registry/ingress/x/a", "/registry/controllers/x/a",
+                                       "/registry/services/endpoints/x/a"};
+    SCOPED(scenario_release) struct scenario s;
+    assert_ok(scenario_parse(SLICE("program: a\nobjects: [nodes, ingresses, replicationcontrollers, endpoints]\n"), &s,
+                             NULL));
+    SCOPED(world_release) struct world w = {.scenario = &s};
+    struct err why;
+
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+        assert_non_null(strstr(judge_write(&w, keys[i], "k8s:enc:", &why), s.resources[i].plural));
+    assert_string_equal(judge_write(&w, "/registry/services/specs/x/a", "k8s:enc:", &why), "other");
+}
+
 #define UID(digit) digit "0000000-0000-4000-8000-000000000000"
 #define SET(uid, more) "{metadata: {name: web, uid: " UID(uid) ", generation: " uid "}, " more "}"
 #define STATUS(n, list)                                                                                                \
@@ -208,6 +223,7 @@ int main(void)
                                        cmocka_unit_test(a_saved_scenario_has_the_same_faults),
                                        cmocka_unit_test(exploration_tries_each_fault_at_each_write_and_new_sorts_first),
                                        cmocka_unit_test(an_invariant_sees_the_objects_and_the_write),
+                                       cmocka_unit_test(an_encrypted_resource_is_refused_under_its_own_prefix),
                                        cmocka_unit_test(runs_differ_only_in_what_a_fault_must_not_change),
                                        cmocka_unit_test(runs_without_faults_must_have_the_same_objects)};
     return RUN_TESTS(tests);
