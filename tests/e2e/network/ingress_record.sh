@@ -96,7 +96,7 @@ step "two nodes write at once"
 first=$controller
 state=$work/second start_ingress "$(api_url)" --address 127.0.0.2 --listen-http 127.0.0.2:10255
 helpers+=("$controller")
-controller=$first
+second=$controller controller=$first
 gets shop.test shop 2
 second_haproxy=$(state=$work/second haproxy_pid) && helpers+=("$second_haproxy")
 create shop {1..10}.test &
@@ -110,6 +110,7 @@ while read -r namespace _ host; do
 done <<<"$(record)"
 
 step "a namespace that has filled the record under 1.2.0 leaves room for others"
+controller=$second stop_controller # it knows no address, and would remove the other's from the status
 { record && seq -f 'other serves %0200g.test' 5000; } | head -c 921600 | sed '$d' >"$work/claims"
 kubectl create configmap keelson-ingress-hosts --from-file "$work/claims" --from-literal seen='1 0 0 0 0' \
     --dry-run=client -o json | kubectl -n kube-system replace -f - >/dev/null || fail "the queue"
