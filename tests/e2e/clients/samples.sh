@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Gives every YAML and JSON sample of the users' pages to the program that reads it: settings to `keelson config check`,
-# objects to an API server, and the API server's own files to a new one, which must become ready.
+# scenarios to `keelson chaos`, objects to an API server, and the API server's own files to a new one,
+# which must become ready.
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/configured.bash
 
@@ -33,7 +34,25 @@ starts_with() { # flags…
     unset 'helpers[-1]'
 }
 
+# A fragment gets the keys that it lacks from the page's first sample. A valid file then fails at a directory.
+load_scenario() { # file
+    local whole=$work/scenario/whole.yaml out cluster=()
+    step "${1##*/} scenario"
+    mkdir -p "$work/scenario/config"
+    tee "$work"/scenario/{config/{crd,sample},operator}.yaml <examples/web.yaml >/dev/null
+    cp "$1" "$whole"
+    grep -q '^setup:' "$1" || awk 'NR == FNR { has[$1]; next } /^[a-z]/ { lacks = !($1 in has) } lacks' \
+        "$1" "$(grep -l '^workload:' "$work"/samples/scenarios.md:*)" >>"$whole"
+    ! grep -qx 'cluster: existing' "$1" || cluster=(--dir "$work/absent")
+    out=$("$bin/keelson" chaos run --scenario "$whole" --out /dev/null/reports "${cluster[@]}" 2>&1)
+    grep -E "directory /dev/null|$work/absent" <<<"$out" || fail "${1##*/}: $out"
+}
+
 load() { # file
+    if [[ $1 = */scenarios.md:* ]]; then
+        load_scenario "$1"
+        return
+    fi
     local kind
     kind=$(grep -m 1 -oP '^ *"?kind"?: "?\K\w+' "$1")
     step "${1##*/} ${kind:-settings}"
