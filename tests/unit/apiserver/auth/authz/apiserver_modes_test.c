@@ -217,7 +217,7 @@ static void test_review(void **state)
         "\"resourceAttributes\":{\"namespace\":\"shop\",\"verb\":\"get\",\"group\":\"apps\",\"version\":\"v1\","
         "\"resource\":\"deployments\",\"subresource\":\"scale\",\"name\":\"web\"},\"user\":\"jane\",\"groups\":["
         "\"devs\",\"system:authenticated\"]}}");
-    assert_non_null(strstr(text.data, "in the namespace \\\"shop\\\": default: no opinion"));
+    assert_non_null(strstr(text.data, "in the namespace \\\"shop\\\": authorization: no opinion"));
     assert_int_equal(as(&s, "jane", "GET /logs", "", NULL), 403);
     assert_non_null(strstr(s.asked.data, "\"nonResourceAttributes\":{\"path\":\"/logs\",\"verb\":\"get\"}"));
     assert_int_equal(as(&s, "jane", PODS "?fieldSelector=spec.nodeName%3Dn1&labelSelector=app+in+(a,b),!old", "", NULL),
